@@ -8,6 +8,7 @@ import { UsageError } from '../sim/usage-error.ts';
 import { cluster } from './cluster/suite.ts';
 import { compare } from './compare/suite.ts';
 import { failover } from './failover/suite.ts';
+import { ledger } from './ledger/suite.ts';
 import { describeMachine, renderTable, verdictOf } from './report.ts';
 import { withSandbox } from './sandbox.ts';
 import { scale } from './scale/suite.ts';
@@ -32,6 +33,7 @@ program
   .exitOverride(({ exitCode }) => endProcess(exitCode === 0 ? EXIT_OK : EXIT_NOT_MEASURED));
 register(failover);
 register(cluster);
+register(ledger);
 register(sync);
 register(start);
 register(scale);

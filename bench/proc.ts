@@ -20,6 +20,11 @@ export function residentBytesOf(pid: number | undefined): number {
   return bytesIn(procFile(pid, 'status'), 'VmRSS');
 }
 
+/** The most that was ever resident. NaN where there is no /proc. */
+export function peakResidentBytesOf(pid: number | undefined): number {
+  return bytesIn(procFile(pid, 'status'), 'VmHWM');
+}
+
 /** One size from the text of /proc/PID/status. NaN where the text lacks it. */
 export function bytesIn(status: string, field: 'RssAnon' | 'VmHWM' | 'VmRSS'): number {
   return Number(new RegExp(`^${field}:\\s+(\\d+) kB`, 'm').exec(status)?.[1]) * 1024;

@@ -2,7 +2,7 @@
  * Five members of etcd with its defaults, asked through its JSON gateway, so transport and body format match ours.
  * Reads are serializable: the member answers from its own state, as our nodes do.
  */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import type { Sandbox } from '../sandbox.ts';
@@ -11,7 +11,7 @@ import { bodyOf, HttpPool } from './http-pool.ts';
 
 const START_LIMIT_MS = 20_000;
 const POLL_EVERY_MS = 50;
-const base64 = (text: string): string => Buffer.from(text).toString('base64');
+export const base64 = (text: string): string => Buffer.from(text).toString('base64');
 const VALUE_BASE64 = base64(VALUE);
 
 /** Part of the answer of `/v3/maintenance/status`. 64-bit numbers are strings. */
@@ -21,20 +21,30 @@ interface Status {
   readonly raftAppliedIndex: string;
 }
 
-export async function startEtcd(sandbox: Sandbox): Promise<Contender> {
+export interface Etcd extends Contender {
+  /** where the members serve clients */
+  readonly urls: readonly string[];
+  /** @returns the body of the answer. @throws unless it is a success */
+  post(server: number, path: string, body: string): Promise<string>;
+  statuses(): Promise<readonly Status[]>;
+}
+
+/** @param proxy is called with each member's peer port in turn, and returns the port that the others must dial */
+export async function startEtcd(sandbox: Sandbox, proxy?: (port: number) => Promise<number>): Promise<Etcd> {
   const ports = await freePorts(2 * SERVERS);
   const [clientPorts, peerPorts] = [ports.slice(0, SERVERS), ports.slice(SERVERS)];
+  const dialled: number[] = [];
+  for (const port of peerPorts) dialled.push((await proxy?.(port)) ?? port);
   const urlOf = (port: number): string => `http://127.0.0.1:${port}`;
   const servers = clientPorts.map((port, i) => {
-    const peerUrl = urlOf(memberOf(peerPorts, i));
     const flags = {
       name: `m${i}`,
       'data-dir': sandbox.newDirectory('etcd'),
       'listen-client-urls': urlOf(port),
       'advertise-client-urls': urlOf(port),
-      'listen-peer-urls': peerUrl,
-      'initial-advertise-peer-urls': peerUrl,
-      'initial-cluster': peerPorts.map((peer, member) => `m${member}=${urlOf(peer)}`).join(','),
+      'listen-peer-urls': urlOf(memberOf(peerPorts, i)),
+      'initial-advertise-peer-urls': urlOf(memberOf(dialled, i)),
+      'initial-cluster': dialled.map((peer, member) => `m${member}=${urlOf(peer)}`).join(','),
       logger: 'zap',
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
@@ -50,9 +60,12 @@ export async function startEtcd(sandbox: Sandbox): Promise<Contender> {
   const leader = async (): Promise<number> =>
     (await statuses()).findIndex((status) => status.header.member_id === status.leader);
 
-  const contender: Contender = {
+  const contender: Etcd = {
     name: 'etcd',
     servers,
+    urls: clientPorts.map(urlOf),
+    post,
+    statuses,
     put: async (server, key) => {
       await post(server, '/v3/kv/put', `{"key":"${base64(key)}","value":"${VALUE_BASE64}"}`);
     },
@@ -69,4 +82,10 @@ export async function startEtcd(sandbox: Sandbox): Promise<Contender> {
   const waiting = { everyMs: POLL_EVERY_MS, budgetMs: START_LIMIT_MS, signal: sandbox.signal };
   if ((await poll(isUp, waiting)) === null) throw new Error('etcd has no leader');
   return contender;
+}
+
+/** @returns null where etcd is not installed */
+export function etcdVersion(): string | null {
+  const { stdout, error } = spawnSync('etcd', ['--version'], { encoding: 'utf8' });
+  return error === undefined ? (stdout.split('\n')[0] ?? 'etcd') : null;
 }

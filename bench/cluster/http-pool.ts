@@ -13,13 +13,17 @@ interface Response {
 /** Connections to one server. Each has one request in flight, so there are as many as requests run at a time. */
 export class HttpPool {
   readonly #port: number;
+  readonly #headers: string;
   readonly #idle: Connection[] = [];
   readonly #all = new Set<Connection>();
   #isClosed = false;
 
-  /** @param port on 127.0.0.1 */
-  constructor(port: number) {
+  /** @param port on 127.0.0.1. @param headers of every request */
+  constructor(port: number, headers: Readonly<Record<string, string>> = {}) {
     this.#port = port;
+    this.#headers = Object.entries(headers)
+      .map(([name, value]) => `${name}: ${value}\r\n`)
+      .join('');
   }
 
   /**
@@ -27,7 +31,7 @@ export class HttpPool {
    * @throws when the connection breaks before the response
    */
   async request(method: 'GET' | 'PUT' | 'POST', path: string, body?: string): Promise<Response> {
-    const head = `${method} ${path} HTTP/1.1\r\nhost: localhost\r\n`;
+    const head = `${method} ${path} HTTP/1.1\r\nhost: localhost\r\n${this.#headers}`;
     const rest =
       body === undefined
         ? '\r\n'

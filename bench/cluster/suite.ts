@@ -2,11 +2,10 @@
  * What a replicated write costs: five nodes of ours beside five members of etcd, on this machine and by turns.
  * README.md says how it measures, and what an acknowledged write means for each.
  */
-import { spawnSync } from 'node:child_process';
 import { buildNode } from '../build.ts';
 import { integerOption, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
 import { startAethel } from './aethel.ts';
-import { startEtcd } from './etcd.ts';
+import { etcdVersion, startEtcd } from './etcd.ts';
 import { idle, oneClient, oneNode, outage, overwrite, readable, spread, warmUp } from './measures.ts';
 import { Samples } from './metrics.ts';
 
@@ -74,10 +73,4 @@ async function run({ rounds, only }: Options, { sandbox, progress }: Context): P
   } finally {
     for (const contender of [...contenders, majority]) contender.close();
   }
-}
-
-/** @returns null where etcd is not installed */
-function etcdVersion(): string | null {
-  const { stdout, error } = spawnSync('etcd', ['--version'], { encoding: 'utf8' });
-  return error === undefined ? (stdout.split('\n')[0] ?? 'etcd') : null;
 }

@@ -1,0 +1,85 @@
+/**
+ * Transfers as transactions on etcd. One request reads both balances. A second one writes them and the id, if neither
+ * has changed and the id is unused. A conflict repeats both.
+ */
+import { memberOf } from '../cluster/contender.ts';
+import { base64, type Etcd } from '../cluster/etcd.ts';
+import { ACCOUNTS, OPENING_BALANCE, sideOf, until, type Bank, type Side } from './bank.ts';
+
+/** etcd takes 128 operations in one transaction. */
+const PUTS_PER_TRANSACTION = 100;
+
+/** Keys and values are in base64, and 64-bit numbers are strings. */
+interface Range {
+  readonly kvs: readonly { readonly key: string; readonly value: string; readonly mod_revision: string }[];
+}
+
+export interface EtcdBank extends Bank {
+  /** Whether the north has no leader and the south agrees on one of its own. If so, each side keeps to its members. */
+  isCut(): Promise<boolean>;
+}
+
+/** Opens the accounts. All clients ask the leader, which is etcd's fastest way. */
+export async function openEtcdBank(etcd: Etcd, signal: AbortSignal): Promise<EtcdBank> {
+  const leader = await etcd.leader();
+  let members: Record<Side, number> = { north: leader, south: leader };
+  // Long answers come in chunks, which the pool does not read.
+  const postLong = async (side: Side, call: string, body: object): Promise<unknown> => {
+    const url = `${memberOf(etcd.urls, members[side])}/v3/kv/${call}`;
+    const response = await fetch(url, { method: 'POST', body: JSON.stringify(body), signal });
+    if (!response.ok) throw new Error(`etcd answered ${response.status}: ${await response.text()}`);
+    return response.json();
+  };
+  const transact = async (side: Side, body: object): Promise<unknown> =>
+    JSON.parse(await etcd.post(members[side], '/v3/kv/txn', JSON.stringify(body)));
+  for (let i = 0; i < ACCOUNTS.length; i += PUTS_PER_TRANSACTION) {
+    const success = ACCOUNTS.slice(i, i + PUTS_PER_TRANSACTION).map((key) => put(key, OPENING_BALANCE));
+    await postLong('south', 'txn', { success });
+  }
+  await until('all members of etcd have the accounts', () => etcd.isConverged(), signal);
+
+  return {
+    name: 'etcd',
+    pids: etcd.servers.map(({ pid }) => pid),
+    pay: async (side, { id, from, to, amount }) => {
+      const reads = { success: [from, to].map((key) => ({ request_range: { key: base64(key) } })) };
+      for (;;) {
+        const read = (await transact(side, reads).catch(() => null)) as {
+          readonly responses: readonly { readonly response_range: Range }[];
+        } | null;
+        // Without a quorum the read times out. Nothing was written.
+        if (read === null) return false;
+        const held = read.responses.flatMap(({ response_range: range }) => range.kvs);
+        const [payer = 0, payee = 0] = held.map(({ value }) => Number(atob(value)));
+        if (payer < amount) return false;
+        const written = (await transact(side, {
+          compare: [
+            ...held.map(({ key, mod_revision }) => ({ key, target: 'MOD', mod_revision })),
+            { key: base64(id), target: 'CREATE', create_revision: 0 },
+          ],
+          success: [put(from, payer - amount), put(to, payee + amount), put(id, { from, to, amount })],
+        })) as { readonly succeeded?: true };
+        if (written.succeeded === true) return true;
+      }
+    },
+    balances: async (side) => {
+      const accounts = { key: base64('a'), range_end: base64('b'), serializable: true };
+      const { kvs } = (await postLong(side, 'range', accounts)) as Range;
+      return new Map(kvs.map(({ key, value }) => [atob(key), Number(atob(value))]));
+    },
+    isCut: async () => {
+      const statuses = await etcd.statuses();
+      const south = statuses.findIndex(
+        (one, i) => sideOf(i) === 'south' && one.leader === one.header.member_id,
+      );
+      const leaders = { north: undefined, south: statuses[south]?.leader };
+      if (south < 0 || statuses.some((one, i) => one.leader !== leaders[sideOf(i)])) return false;
+      members = { north: 0, south };
+      return true;
+    },
+  };
+}
+
+function put(key: string, value: unknown): object {
+  return { request_put: { key: base64(key), value: base64(JSON.stringify(value)) } };
+}
