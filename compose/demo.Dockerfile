@@ -1,4 +1,4 @@
-# The control room beside the nodes of docker compose (compose/demo.yml): the lab and the page, from this repository.
+# The control room beside the nodes of docker compose (compose/demo.yml): the lab, the ledger and the page.
 ARG BASE_IMAGE=node:24-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /room
@@ -9,6 +9,7 @@ COPY client client
 COPY node node
 COPY sim sim
 COPY dashboard dashboard
+COPY ledger ledger
 COPY chaos chaos
 # The page is built with the image: the container's own files are read-only.
 RUN node --input-type=module -e "await (await import('/room/dashboard/build.ts')).buildPage()"

@@ -42,7 +42,8 @@ describe('the command line of the demo', () => {
   });
 
   it.each([
-    [['--nodes', '2']],
+    [['--nodes', '2', '--once']],
+    [['--nodes', '3']],
     [['--nodes', '11']],
     [['--nodes', '3.5']],
     [['--nodes', '']],

@@ -3,7 +3,9 @@ import { parseArgs } from 'node:util';
 import { errorMessage } from '../kernel/error-message.ts';
 import { languageOf } from '../../dashboard/language.ts';
 import type { Language } from '../../dashboard/language.ts';
+import { DEMO_WORDS } from './demo-words.ts';
 import { hostNameOf } from './room/guard.ts';
+import { LEDGER_NODES_MIN } from './room/layout.ts';
 
 const CLUSTERS = ['processes', 'containers', 'compose'] as const;
 type DemoCluster = (typeof CLUSTERS)[number];
@@ -72,6 +74,7 @@ export function parseDemoArgs(
   const count = /^[0-9]{1,3}$/.test(nodes) ? Number(nodes) : Number.NaN;
   const show = values.once === true ? 'once' : values.terminal === true ? 'terminal' : 'page';
   const most = values.cluster === 'containers' && show === 'page' ? CONTAINERS_MAX : NODES_MAX;
+  if (show === 'page' && count < LEDGER_NODES_MIN) return mistake(DEMO_WORDS[language].tooFewNodes, language);
   if (!(count >= NODES_MIN && count <= most))
     return mistake(`--nodes ${nodes}: ${NODES_MIN}–${most}`, language);
   const port =

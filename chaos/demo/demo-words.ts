@@ -26,6 +26,8 @@ export interface DemoWords {
   readonly linked: (linked: number, nodes: number) => string;
   readonly portTaken: (wanted: number, port: number) => string;
   readonly open: (url: string) => string;
+  readonly tooFewNodes: string;
+  readonly ledger: (directory: string) => string;
   readonly expectSteady: (others: number) => string;
   readonly cut: (node: string, means: string) => string;
   readonly heal: (node: string) => string;
@@ -59,7 +61,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       '  npm run demo -- --cluster containers    runs the nodes in containers, which needs Docker',
       '  npm run demo -- --terminal     shows a scripted test in the terminal, and keeps the cluster running',
       '  npm run demo -- --once         the same, but ends after the verdict',
-      '  npm run demo -- --nodes 3      starts 3 to 10 nodes (default 5); the page takes up to 50 containers',
+      '  npm run demo -- --nodes 7      starts 4 to 10 nodes (default 5), or 50 containers; the terminal takes 3 to 10',
       '  npm run demo -- --zones 3      spreads the nodes over zones',
       '  npm run demo -- --lang pt      en | pt (default: the system language)',
       '',
@@ -75,6 +77,9 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     linked: (linked, nodes) => `${linked} of ${nodes} nodes have their links`,
     portTaken: (wanted, port) => `Port ${wanted} is in use. Using ${port} instead.`,
     open: (url) => `The control room is open:  ${url}   (Ctrl-C ends it)`,
+    tooFewNodes: 'The control room needs at least 4 nodes: its ledger has two sites of two nodes each.',
+    ledger: (directory) =>
+      `The ledger (ledger/README.md) has its token and genesis.json in ${directory}. Its sites:`,
     expectSteady: (others) =>
       `Steady state. Expected: each node has ${others} P2P peers, and all roots are equal`,
     cut: (node, means) =>
@@ -122,7 +127,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       '  npm run demo -- --cluster containers    executa os nós em contêineres, o que requer Docker',
       '  npm run demo -- --terminal     mostra um teste roteirizado no terminal e mantém o cluster ativo',
       '  npm run demo -- --once         o mesmo, mas termina após o veredito',
-      '  npm run demo -- --nodes 3      inicia de 3 a 10 nós (padrão: 5); a página aceita até 50 contêineres',
+      '  npm run demo -- --nodes 7      inicia de 4 a 10 nós (padrão: 5), ou 50 contêineres; no terminal, de 3 a 10',
       '  npm run demo -- --zones 3      distribui os nós por zonas',
       '  npm run demo -- --lang pt      en | pt (padrão: o idioma do sistema)',
       '',
@@ -138,6 +143,10 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     linked: (linked, nodes) => `${linked} de ${nodes} nós têm suas ligações`,
     portTaken: (wanted, port) => `A porta ${wanted} está em uso. Usando ${port}.`,
     open: (url) => `A sala de controle está aberta:  ${url}   (Ctrl-C encerra)`,
+    tooFewNodes:
+      'A sala de controle precisa de pelo menos 4 nós: seu livro-razão tem dois sites de dois nós.',
+    ledger: (directory) =>
+      `O livro-razão (ledger/README.md) tem token e genesis.json em ${directory}. Seus sites:`,
     expectSteady: (others) =>
       `Estado estável. Esperado: cada nó tem ${others} pares P2P, e todas as raízes são iguais`,
     cut: (node, means) =>

@@ -113,7 +113,16 @@ async function stayOpen(
   const host = args.cluster === 'compose' ? '0.0.0.0' : '127.0.0.1';
   const tell = (line: string): void => show.tell(line);
   await openRoom(
-    { cluster, page, port: args.port, host, allowedHosts: args.allowedHosts, words: show.words, tell },
+    {
+      cluster,
+      zones: args.zones,
+      page,
+      port: args.port,
+      host,
+      allowedHosts: args.allowedHosts,
+      words: show.words,
+      tell,
+    },
     interrupt,
   );
   return EXIT.pass;

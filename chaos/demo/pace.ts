@@ -52,24 +52,12 @@ export function answerTimeoutMs(nodes: number): number {
   return isCrowd(nodes) ? (ANSWER_TIMEOUT_MS * nodes) / FULL_RATE_NODES : ANSWER_TIMEOUT_MS;
 }
 
-/** @returns the beats between two rounds of writing and reading the books: 1 with five nodes, 4 with twenty */
+/** @returns the beats between two rounds of payments and reports: 1 with five nodes, 4 with twenty */
 export function beatsPerRound(nodes: number): number {
   return Math.max(1, Math.round(nodes / FULL_RATE_NODES));
 }
 
-/** @returns how many clients write in a round: all with five nodes, two with ten, one with twenty */
-export function writersPerBeat(nodes: number): number {
-  return Math.min(nodes, Math.max(1, Math.floor(FULL_RATE_NODES ** 2 / nodes)));
-}
-
-/**
- * The clients take turns, in the order of their nodes.
- *
- * @returns whether the client of this node writes in this beat
- */
-export function isTurnOf(index: number, beat: number, nodes: number): boolean {
-  const apart = beatsPerRound(nodes);
-  if (beat % apart !== 0) return false;
-  const writers = writersPerBeat(nodes);
-  return (((index - (beat / apart) * writers) % nodes) + nodes) % nodes < writers;
+/** @returns the payments at each site in a round. A site puts simultaneous payments into a few writes. */
+export function paymentsPerRound(nodes: number): number {
+  return isCrowd(nodes) ? 4 : 10;
 }

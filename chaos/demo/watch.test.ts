@@ -9,7 +9,8 @@ import type { NodeId } from '../../node/protocol/ids.ts';
 import type { Cluster } from '../faults/cluster.ts';
 import { poll } from '../kernel/poll.ts';
 import type { Clients } from './clients.ts';
-import { Room } from './room/room.ts';
+import { layoutOf } from './room/layout.ts';
+import { Room, type RoomModules } from './room/room.ts';
 import { watchCluster } from './watch.ts';
 
 const ALONE = statusOf('NONE', null);
@@ -106,7 +107,9 @@ async function watchedNode() {
     return request.promise;
   };
   const published: RoomEvent[] = [];
-  const room = new Room(cluster, (event) => published.push(event));
+  const room = new Room({ cluster, layout: layoutOf(['node1'], []) } as RoomModules, (event) =>
+    published.push(event),
+  );
   const ending = new AbortController();
   const clients = { to: () => ({ status }) } as unknown as Clients;
   const watching = watchCluster({ cluster, clients, apply: room.apply }, ending.signal);

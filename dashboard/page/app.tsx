@@ -2,7 +2,6 @@
  * The page: a header, the stage with its three views, traffic and recovery below it, and controls and log beside it.
  */
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
-import { BankView } from './bank.tsx';
 import { Controls } from './controls.tsx';
 import { Finder } from './finder.tsx';
 import { figuresOf } from './format.ts';
@@ -14,6 +13,7 @@ import { CALM_ABOVE } from './look.ts';
 import { PageContext } from './page-context.ts';
 import { ENGLISH } from './page-words.en.ts';
 import { PORTUGUESE } from './page-words.pt.ts';
+import { PaymentsView } from './payments.tsx';
 import { useSettings } from './settings.ts';
 import { useShown } from './store.ts';
 import type { Room } from './store.ts';
@@ -24,7 +24,7 @@ import { TourStrip } from './tour.tsx';
 import { Traffic } from './traffic.tsx';
 
 const WORDS = { en: ENGLISH, pt: PORTUGUESE };
-const VIEWS = ['lattice', 'bank', 'table'] as const;
+const VIEWS = ['lattice', 'payments', 'table'] as const;
 
 export function App({ room }: { readonly room: Room }) {
   const { view, isStale } = useShown(room);
@@ -48,6 +48,12 @@ export function App({ room }: { readonly room: Room }) {
   useEffect(() => {
     document.title = `Aethel Lattice · ${words.room}`;
   }, [words]);
+  // The tour opens the view that its story needs.
+  const step = view?.tour?.steps.find(({ state }) => state === 'announced')?.name;
+  useEffect(() => {
+    if (step === 'steady') setTab('lattice');
+    if (step === 'kill') setTab('payments');
+  }, [step]);
 
   if (view === null) return <p class="connecting">{words.connecting}</p>;
   const page = {
@@ -78,10 +84,10 @@ export function App({ room }: { readonly room: Room }) {
               </div>
               {tab === 'lattice' && <Legend />}
             </div>
-            {tab !== 'bank' && view.cluster.nodes.length > CALM_ABOVE && <Finder setSearch={setSearch} />}
+            {tab !== 'payments' && view.cluster.nodes.length > CALM_ABOVE && <Finder setSearch={setSearch} />}
             <TourStrip />
             {tab === 'lattice' && <Graph isDrawing={isDrawing} endDrawing={endDrawing} />}
-            {tab === 'bank' && <BankView />}
+            {tab === 'payments' && <PaymentsView />}
             {tab === 'table' && <TableView />}
             {isDrawing && <p class="drawing-hint">{words.drawHint}</p>}
           </section>

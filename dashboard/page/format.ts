@@ -9,6 +9,8 @@ export interface Figures {
   readonly rate: (value: number) => string;
   /** cents as reais */
   readonly money: (cents: number) => string;
+  /** the same without the currency sign */
+  readonly amount: (cents: number) => string;
   /** `0.41 s`, `12.3 s`, `1:02 min`, `1:02:03 h` */
   readonly duration: (ms: number) => string;
   /** `00:12`, from the start of the session */
@@ -26,6 +28,7 @@ export function figuresOf(language: Language): Figures {
     count: (value) => whole.format(value),
     rate: (value) => one.format(value),
     money: (cents) => currency.format(cents / 100),
+    amount: (cents) => two.format(cents / 100),
     duration: (ms) => {
       if (ms < 1000) return `${none.format(ms)} ms`;
       if (ms < 10_000) return `${two.format(ms / 1000)} s`;

@@ -1,4 +1,4 @@
-/** The appearance of a node, shared by graph, table and bank. */
+/** The appearance of a node, shared by graph and table. */
 import { groupsOf } from '../room/groups.ts';
 import { faultsInForce } from '../room/reduce.ts';
 import type { CutLung, RoomView } from '../room/model.ts';

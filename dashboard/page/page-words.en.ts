@@ -31,7 +31,7 @@ export const ENGLISH: PageWords = {
   theme: { dark: 'Light theme', light: 'Dark theme' },
   views: 'Views',
   lattice: 'Lattice',
-  bank: 'Bank',
+  payments: 'Payments',
   table: 'Table',
   states: (count) => (count === 1 ? 'In sync' : `${count} different states`),
   answering: (up, all) => `${up} of ${all} nodes up`,
@@ -103,39 +103,61 @@ export const ENGLISH: PageWords = {
   winner: 'shown on every node',
   agreeing: (count) => `${count} nodes agree`,
   settled: 'resolved: one value again',
-  traffic: 'Writes',
-  acknowledged: 'acknowledged',
-  failed: 'failed',
+  traffic: 'Payments',
+  acknowledged: 'settled',
+  failed: 'late',
   perSecond: '/s',
   lastSeconds: (seconds) => `last ${seconds} s`,
-  trafficLabel: (rate, failed) =>
-    `Writes per second, last two minutes: ${rate} acknowledged, ${failed} failed`,
+  trafficLabel: (rate, failed) => `Payments per second, last two minutes: ${rate} settled, ${failed} late`,
   recovery: 'Recovery',
   recovering: 'recovering …',
   noRecovery: 'No fault yet',
   recoveredFrom: (what) => `after: ${what}`,
   afterHeal: (what) => `after healing: ${what}`,
-  principle: 'PFMI principle 17: resume within two hours',
-  times: (factor) => `${factor}× faster than the two-hour limit`,
+  recoveryScale: 'Recovery times of this session',
   log: 'Event log',
-  sum: 'Sum of all accounts',
-  onEveryNode: 'the same on every node that answers',
-  sumBroken: 'does not match the amount issued',
-  sumUnknown: 'no node can be read now',
-  account: 'Account',
-  balance: 'Balance',
-  transfers: 'Transfers',
-  missing: 'Missing',
-  lastTransfers: 'Last transfers',
-  via: 'via',
-  unlike: 'nodes differ',
+  ledger: {
+    status: { serving: 'paying', paused: 'paused', forked: 'forked', faulty: 'faulty', silent: 'no answer' },
+    perSecond: 'settled/s',
+    without: (sites) => `without ${sites}`,
+    reportedBy: (site) => `Shares in R$, as ${site} reports them`,
+    account: 'Account',
+    frozen: 'frozen',
+    inTransit: 'In transit',
+    balance: 'Balance',
+    cut: 'Cut between sites',
+    join: 'Heal the cut',
+    spendTwice: 'Try to spend it twice',
+    invitation:
+      'Zeca will send his whole balance to two payees, at two sites at once. Try it during a cut, too.',
+    tries: (payer, money) => `${payer} has ${money}, and sends it twice:`,
+    attempt: (site, payee) => `At ${site}, to ${payee}`,
+    outcome: {
+      pending: 'pending …',
+      settled: '✓ settled',
+      'no-funds': '✗ rejected: no funds',
+      'funds-unreachable': '✗ rejected: funds at an unreachable site',
+      'id-reused': '✗ error: the id is in use',
+    },
+    receipt: 'Receipt',
+    valid: 'valid, checked without the network',
+    invalid: 'INVALID',
+    refill: (payer) => `${payer} then gets new money for the next try.`,
+    tally: (tally, { count, money }) =>
+      `Lowest balance or share: ${tally.lowest === null ? '–' : money(tally.lowest)}. ` +
+      `Spent twice: ${count(tally.spentTwice)}. Ids with two outcomes: ${count(tally.twoOutcomes)}. ` +
+      `Rejected:\u00a0${count(tally.rejected)}. Pending:\u00a0${count(tally.pending)}.`,
+    price:
+      'The price: a solvent payer can be refused during a cut, and a site pauses while one of its nodes is down. ' +
+      'A lying site is detected, not prevented. A site may lose at most one disk at a time.',
+  },
   node: 'Node',
   mode: 'Mode',
   state: 'State',
   root: 'Root',
   peers: 'Peers P2P / HTTP',
   keys: 'Keys',
-  writes: 'Writes',
+  writes: 'Payments',
   arrivals: 'Received by gossip / push / sync',
   condition: 'Condition',
   deed,
@@ -144,35 +166,43 @@ export const ENGLISH: PageWords = {
     steady: () => ({
       title: 'Steady state',
       hypothesis:
-        'Clients send transfers to all nodes. Gossip replicates them, and every node has the same state.',
-      shown: 'All nodes used P2P and had the same state. No request failed.',
+        'Payers pay at every site. Gossip replicates the payments, and every node has the same state.',
+      shown: 'All nodes used P2P and had the same state. No payment was late.',
     }),
     cutP2p: () => ({
       title: 'P2P outage',
-      hypothesis: 'P2P is cut on every node. HTTP takes over within seconds, and clients notice nothing.',
-      shown: 'HTTP took over, and the nodes stayed in sync. No request failed.',
+      hypothesis: 'P2P is cut on every node. HTTP takes over within seconds, and payments go on.',
+      shown: 'HTTP took over, and the nodes stayed in sync. No payment was late.',
     }),
     cutHttp: () => ({
       title: 'HTTP outage',
-      hypothesis:
-        'P2P is back, and HTTP between the nodes is cut. P2P carries on, and clients notice nothing.',
-      shown: 'P2P carried on, and the nodes stayed in sync. No request failed.',
+      hypothesis: 'P2P is back, and HTTP between the nodes is cut. P2P carries on, and payments go on.',
+      shown: 'P2P carried on, and the nodes stayed in sync. No payment was late.',
     }),
     kill: (node) => ({
       title: 'Node failure',
-      hypothesis: `${node} is killed (SIGKILL). Its clients switch to other nodes, and payments continue.`,
-      shown: 'The other nodes continued with every acknowledged transfer.',
+      hypothesis: `${node} is killed. Its site pauses until the node is back; the others keep paying.`,
+      shown: 'Only that site paused. It resumed when its node was back.',
     }),
-    sum: () => ({
-      title: 'No money lost',
-      hypothesis:
-        'Every running node has every acknowledged transfer, and the accounts add up to the amount issued.',
-      shown: 'Checked entry by entry: no transfer is missing, and the sum is exact.',
+    split: () => ({
+      title: 'Cut between the sites',
+      hypothesis: 'The network splits in two. Each side keeps paying from the shares that it holds.',
+      shown: 'Both sides settled payments, and showed the shares of the other side as frozen.',
     }),
-    heal: (node) => ({
+    twice: () => ({
+      title: 'Spending twice',
+      hypothesis: 'Zeca sends the same money on both sides of the cut. Only one payment settles.',
+      shown: 'One payment settled, with a valid receipt. The other was rejected.',
+    }),
+    heal: () => ({
       title: 'Recovery',
-      hypothesis: `${node} restarts with everything it had acknowledged, and catches up with the others.`,
-      shown: 'All nodes have the same state and every acknowledged transfer.',
+      hypothesis: 'The cut is healed. The nodes catch up, and no share stays frozen.',
+      shown: 'All nodes have the same state, and no share is frozen.',
+    }),
+    audit: () => ({
+      title: 'Audit',
+      hypothesis: 'A replay finds no overdraft, and the balances match what the payers were told.',
+      shown: 'No overdraft, no id settled twice, no payment lost or pending. All balances match.',
     }),
   },
   verdict: {
@@ -188,13 +218,13 @@ export const ENGLISH: PageWords = {
   detail: (detail, figures) => {
     switch (detail.type) {
       case 'audited':
-        return `${figures.count(detail.transfers)} transfers on each of ${detail.nodes} nodes`;
+        return `${figures.count(detail.transfers)} settled payments`;
       case 'failed-requests':
-        return `${figures.count(detail.count)} ${detail.count === 1 ? 'request' : 'requests'} failed`;
+        return `${figures.count(detail.count)} ${detail.count === 1 ? 'payment was' : 'payments were'} late`;
       case 'stalled':
-        return 'transfers are no longer acknowledged';
-      case 'no-nodes':
-        return 'no node is running';
+        return 'payments no longer settle';
+      case 'violation':
+        return 'a check of the ledger failed; see Evidence';
       case 'trouble':
         return detail.text;
     }
@@ -206,7 +236,7 @@ export const ENGLISH: PageWords = {
 function wordFact(fact: LogFact, figures: Figures): string {
   switch (fact.type) {
     case 'started':
-      return `${fact.nodes} nodes are up, and clients are writing`;
+      return `${fact.nodes} nodes are up, and payers are paying`;
     case 'mode':
       if (fact.to === 'NONE') return `${nodesOf(fact.nodes)} lost all peers`;
       if (fact.from === 'NONE') return `${nodesOf(fact.nodes)} reached peers again, over ${fact.to}`;

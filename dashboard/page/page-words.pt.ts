@@ -32,7 +32,7 @@ export const PORTUGUESE: PageWords = {
   theme: { dark: 'Tema claro', light: 'Tema escuro' },
   views: 'Visões',
   lattice: 'Malha',
-  bank: 'Banco',
+  payments: 'Pagamentos',
   table: 'Tabela',
   states: (count) => (count === 1 ? 'Em sincronia' : `${count} estados diferentes`),
   answering: (up, all) => `${up} de ${all} nós ativos`,
@@ -104,39 +104,68 @@ export const PORTUGUESE: PageWords = {
   winner: 'exibido em todos os nós',
   agreeing: (count) => `${count} nós de acordo`,
   settled: 'resolvido: um único valor',
-  traffic: 'Escritas',
-  acknowledged: 'confirmadas',
-  failed: 'com falha',
+  traffic: 'Pagamentos',
+  acknowledged: 'liquidados',
+  failed: 'atrasados',
   perSecond: '/s',
   lastSeconds: (seconds) => `últimos ${seconds} s`,
   trafficLabel: (rate, failed) =>
-    `Escritas por segundo, últimos dois minutos: ${rate} confirmadas, ${failed} com falha`,
+    `Pagamentos por segundo, últimos dois minutos: ${rate} liquidados, ${failed} atrasados`,
   recovery: 'Recuperação',
   recovering: 'recuperando …',
   noRecovery: 'Nenhuma falha até agora',
   recoveredFrom: (what) => `após: ${what}`,
   afterHeal: (what) => `após desfazer: ${what}`,
-  principle: 'PFMI, princípio 17: retomada em até duas horas',
-  times: (factor) => `${factor}× mais rápido que o limite de duas horas`,
+  recoveryScale: 'Tempos de recuperação desta sessão',
   log: 'Registro de eventos',
-  sum: 'Soma de todas as contas',
-  onEveryNode: 'a mesma em todos os nós ativos',
-  sumBroken: 'diferente do total emitido',
-  sumUnknown: 'nenhum nó pode ser lido agora',
-  account: 'Conta',
-  balance: 'Saldo',
-  transfers: 'Transferências',
-  missing: 'Faltantes',
-  lastTransfers: 'Últimas transferências',
-  via: 'via',
-  unlike: 'nós divergem',
+  ledger: {
+    status: {
+      serving: 'pagando',
+      paused: 'em pausa',
+      forked: 'bifurcado',
+      faulty: 'com defeito',
+      silent: 'sem resposta',
+    },
+    perSecond: 'liquidados/s',
+    without: (sites) => `sem ${sites}`,
+    reportedBy: (site) => `Cotas em R$, segundo ${site}`,
+    account: 'Conta',
+    frozen: 'congelada',
+    inTransit: 'Em trânsito',
+    balance: 'Saldo',
+    cut: 'Separar os sites',
+    join: 'Religar os sites',
+    spendTwice: 'Tentar gastar duas vezes',
+    invitation:
+      'Zeca enviará todo o saldo a dois recebedores, em dois sites ao mesmo tempo. Tente também num corte.',
+    tries: (payer, money) => `${payer} tem ${money} e os envia duas vezes:`,
+    attempt: (site, payee) => `Em ${site}, para ${payee}`,
+    outcome: {
+      pending: 'pendente …',
+      settled: '✓ liquidado',
+      'no-funds': '✗ rejeitado: sem saldo',
+      'funds-unreachable': '✗ rejeitado: saldo em site inalcançável',
+      'id-reused': '✗ erro: o id já está em uso',
+    },
+    receipt: 'Comprovante',
+    valid: 'válido, conferido sem a rede',
+    invalid: 'INVÁLIDO',
+    refill: (payer) => `Depois, ${payer} recebe novo saldo.`,
+    tally: (tally, { count, money }) =>
+      `Menor saldo ou cota: ${tally.lowest === null ? '–' : money(tally.lowest)}. ` +
+      `Gastos duplos: ${count(tally.spentTwice)}. Ids com dois resultados: ${count(tally.twoOutcomes)}. ` +
+      `Rejeitados:\u00a0${count(tally.rejected)}. Pendentes:\u00a0${count(tally.pending)}.`,
+    price:
+      'O preço: um pagador com saldo pode ser recusado durante um corte, e um site pausa enquanto um de seus nós ' +
+      'está parado. Um site que mente é detectado, não impedido. Um site pode perder no máximo um disco por vez.',
+  },
   node: 'Nó',
   mode: 'Modo',
   state: 'Estado',
   root: 'Raiz',
   peers: 'Pares P2P / HTTP',
   keys: 'Chaves',
-  writes: 'Escritas',
+  writes: 'Pagamentos',
   arrivals: 'Recebido por gossip / push / sync',
   condition: 'Condição',
   deed,
@@ -144,36 +173,43 @@ export const PORTUGUESE: PageWords = {
   step: {
     steady: () => ({
       title: 'Estado estável',
-      hypothesis:
-        'Clientes enviam transferências a todos os nós. O gossip as replica, e todos os nós têm o mesmo estado.',
-      shown: 'Todos os nós usaram P2P e tinham o mesmo estado. Nenhuma requisição falhou.',
+      hypothesis: 'Há pagamentos em todos os sites. O gossip os replica, e todos os nós têm o mesmo estado.',
+      shown: 'Todos os nós usaram P2P e tinham o mesmo estado. Nenhum pagamento atrasou.',
     }),
     cutP2p: () => ({
       title: 'Queda do P2P',
-      hypothesis: 'O P2P é cortado em todos os nós. O HTTP assume em segundos, e os clientes nada percebem.',
-      shown: 'O HTTP assumiu, e os nós seguiram em sincronia. Nenhuma requisição falhou.',
+      hypothesis: 'O P2P é cortado em todos os nós. O HTTP assume em segundos, e os pagamentos seguem.',
+      shown: 'O HTTP assumiu, e os nós seguiram em sincronia. Nenhum pagamento atrasou.',
     }),
     cutHttp: () => ({
       title: 'Queda do HTTP',
-      hypothesis:
-        'O P2P voltou, e o HTTP entre os nós é cortado. O P2P continua, e os clientes nada percebem.',
-      shown: 'O P2P continuou, e os nós seguiram em sincronia. Nenhuma requisição falhou.',
+      hypothesis: 'O P2P voltou, e o HTTP entre os nós é cortado. O P2P continua, e os pagamentos seguem.',
+      shown: 'O P2P continuou, e os nós seguiram em sincronia. Nenhum pagamento atrasou.',
     }),
     kill: (node) => ({
       title: 'Queda de um nó',
-      hypothesis: `${node} é derrubado (SIGKILL). Seus clientes passam a outros nós, e os pagamentos continuam.`,
-      shown: 'Os outros nós continuaram, com todas as transferências confirmadas.',
+      hypothesis: `${node} é derrubado. Seu site pausa até o nó voltar; os outros continuam pagando.`,
+      shown: 'Só esse site pausou. Ele retomou quando o nó voltou.',
     }),
-    sum: () => ({
-      title: 'Nenhum valor perdido',
-      hypothesis:
-        'Todos os nós ativos têm todas as transferências confirmadas, e as contas somam o total emitido.',
-      shown: 'Conferido registro a registro: nenhuma transferência falta, e a soma é exata.',
+    split: () => ({
+      title: 'Corte entre os sites',
+      hypothesis: 'A rede se divide em duas. Cada lado continua pagando com as cotas que detém.',
+      shown: 'Os dois lados liquidaram pagamentos e mostraram congeladas as cotas do outro.',
     }),
-    heal: (node) => ({
+    twice: () => ({
+      title: 'Gasto duplo',
+      hypothesis: 'Zeca envia o mesmo dinheiro nos dois lados do corte. Só um pagamento é liquidado.',
+      shown: 'Um pagamento foi liquidado, com comprovante válido. O outro foi rejeitado.',
+    }),
+    heal: () => ({
       title: 'Recuperação',
-      hypothesis: `${node} reinicia com tudo o que havia confirmado e recebe o que lhe falta.`,
-      shown: 'Todos os nós têm o mesmo estado e todas as transferências confirmadas.',
+      hypothesis: 'O corte é desfeito. Os nós se atualizam, e nenhuma cota fica congelada.',
+      shown: 'Todos os nós têm o mesmo estado, e nenhuma cota está congelada.',
+    }),
+    audit: () => ({
+      title: 'Auditoria',
+      hypothesis: 'Não há saldo negativo, e os saldos batem com as respostas dadas aos pagadores.',
+      shown: 'Nenhum saldo negativo, id liquidado duas vezes, pagamento perdido ou pendente.',
     }),
   },
   verdict: {
@@ -189,15 +225,15 @@ export const PORTUGUESE: PageWords = {
   detail: (detail, figures) => {
     switch (detail.type) {
       case 'audited':
-        return `${figures.count(detail.transfers)} transferências em cada um dos ${detail.nodes} nós`;
+        return `${figures.count(detail.transfers)} pagamentos liquidados`;
       case 'failed-requests':
         return detail.count === 1
-          ? '1 requisição falhou'
-          : `${figures.count(detail.count)} requisições falharam`;
+          ? '1 pagamento atrasou'
+          : `${figures.count(detail.count)} pagamentos atrasaram`;
       case 'stalled':
-        return 'as transferências deixaram de ser confirmadas';
-      case 'no-nodes':
-        return 'nenhum nó está em execução';
+        return 'os pagamentos deixaram de ser liquidados';
+      case 'violation':
+        return 'uma verificação do livro-razão falhou; veja Evidências';
       case 'trouble':
         return detail.text;
     }
@@ -209,7 +245,7 @@ export const PORTUGUESE: PageWords = {
 function wordFact(fact: LogFact, figures: Figures): string {
   switch (fact.type) {
     case 'started':
-      return `${fact.nodes} nós ativos, e clientes escrevendo`;
+      return `${fact.nodes} nós ativos, e pagamentos em curso`;
     case 'mode':
       if (fact.to === 'NONE') return nodesDo(fact.nodes, 'perdeu todos os pares', 'perderam todos os pares');
       if (fact.from === 'NONE')

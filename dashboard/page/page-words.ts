@@ -1,5 +1,14 @@
 /** All texts of the page. page-words.en.ts and page-words.pt.ts provide them in each language. */
-import type { CutLung, FaultDeed, LogFact, StepDetail, StepState, TourStepName } from '../room/model.ts';
+import type {
+  Attempt,
+  CutLung,
+  FaultDeed,
+  LogFact,
+  StepDetail,
+  StepState,
+  TallyView,
+  TourStepName,
+} from '../room/model.ts';
 import type { Figures } from './format.ts';
 
 export interface PageWords {
@@ -14,7 +23,7 @@ export interface PageWords {
   readonly theme: Readonly<Record<'dark' | 'light', string>>;
   readonly views: string;
   readonly lattice: string;
-  readonly bank: string;
+  readonly payments: string;
   readonly table: string;
   readonly states: (count: number) => string;
   readonly answering: (up: number, all: number) => string;
@@ -72,20 +81,9 @@ export interface PageWords {
   readonly noRecovery: string;
   readonly recoveredFrom: (what: string) => string;
   readonly afterHeal: (what: string) => string;
-  readonly principle: string;
-  readonly times: (factor: string) => string;
+  readonly recoveryScale: string;
   readonly log: string;
-  readonly sum: string;
-  readonly onEveryNode: string;
-  readonly sumBroken: string;
-  readonly sumUnknown: string;
-  readonly account: string;
-  readonly balance: string;
-  readonly transfers: string;
-  readonly missing: string;
-  readonly lastTransfers: string;
-  readonly via: string;
-  readonly unlike: string;
+  readonly ledger: LedgerWords;
   readonly node: string;
   readonly mode: string;
   readonly state: string;
@@ -103,6 +101,30 @@ export interface PageWords {
   readonly detail: (detail: StepDetail, figures: Figures) => string;
   readonly tourEnded: (passed: number, all: number) => string;
   readonly close: string;
+}
+
+interface LedgerWords {
+  readonly status: Readonly<Record<string, string>>;
+  readonly perSecond: string;
+  readonly without: (sites: string) => string;
+  readonly reportedBy: (site: string) => string;
+  readonly account: string;
+  readonly frozen: string;
+  readonly inTransit: string;
+  readonly balance: string;
+  readonly cut: string;
+  readonly join: string;
+  readonly spendTwice: string;
+  readonly invitation: string;
+  readonly tries: (payer: string, money: string) => string;
+  readonly attempt: (site: string, payee: string) => string;
+  readonly outcome: Readonly<Record<Attempt['outcome'], string>>;
+  readonly receipt: string;
+  readonly valid: string;
+  readonly invalid: string;
+  readonly refill: (payer: string) => string;
+  readonly tally: (tally: TallyView, figures: Figures) => string;
+  readonly price: string;
 }
 
 interface StepWords {

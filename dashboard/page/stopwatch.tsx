@@ -1,12 +1,9 @@
-/**
- * Recovery times beside the two hours of PFMI principle 17 (CPMI-IOSCO 2012, key consideration 6). The scale is
- * logarithmic; on a linear one, all measured times would be at the left edge.
- */
+/** Recovery times on a logarithmic scale. On a linear one, most would be at the left edge. */
 import { useEffect, useState } from 'preact/hooks';
 import type { Recovery } from '../room/model.ts';
 import { usePage } from './page-context.ts';
 
-const TWO_HOURS_MS = 7_200_000;
+const MOST_MS = 600_000;
 const LEAST_MS = 10;
 const TICKS: readonly (readonly [ms: number, label: string])[] = [
   [10, '10 ms'],
@@ -14,8 +11,7 @@ const TICKS: readonly (readonly [ms: number, label: string])[] = [
   [1000, '1 s'],
   [10_000, ''],
   [60_000, '1 min'],
-  [600_000, ''],
-  [TWO_HOURS_MS, '2 h'],
+  [MOST_MS, '10 min'],
 ];
 const REDRAW_MS = 100;
 const [WIDTH, PAD] = [280, 20];
@@ -45,7 +41,7 @@ export function Stopwatch() {
         {tookMs === null ? '–' : figures.duration(tookMs)}
       </p>
       <p class="quiet stopwatch-what">{last === undefined ? words.noRecovery : whatOf(last)}</p>
-      <svg viewBox={`0 0 ${WIDTH} 46`} role="img" aria-label={words.principle}>
+      <svg viewBox={`0 0 ${WIDTH} 46`} role="img" aria-label={words.recoveryScale}>
         <line class="chart-grid" x1={PAD} x2={WIDTH - PAD} y1="20" y2="20" />
         {TICKS.map(([ms, label]) => (
           <g key={ms}>
@@ -55,7 +51,6 @@ export function Stopwatch() {
             </text>
           </g>
         ))}
-        <line class="two-hours" x1={at(TWO_HOURS_MS)} x2={at(TWO_HOURS_MS)} y1="4" y2="28" />
         {view.recoveries
           .filter((recovery) => recovery.until !== null && recovery !== last)
           .map((recovery) => (
@@ -69,11 +64,6 @@ export function Stopwatch() {
           ))}
         {tookMs !== null && <circle class="recovery-now" cx={at(tookMs)} cy="20" r="5.5" />}
       </svg>
-      <p class="stopwatch-factor">
-        {tookMs !== null && running === undefined && tookMs > 0
-          ? words.times(figures.count(roundTo2(TWO_HOURS_MS / tookMs)))
-          : words.principle}
-      </p>
     </section>
   );
 
@@ -86,13 +76,6 @@ export function Stopwatch() {
 }
 
 function at(ms: number): number {
-  const share =
-    Math.log(Math.max(LEAST_MS, Math.min(TWO_HOURS_MS, ms)) / LEAST_MS) / Math.log(TWO_HOURS_MS / LEAST_MS);
+  const share = Math.log(Math.max(LEAST_MS, Math.min(MOST_MS, ms)) / LEAST_MS) / Math.log(MOST_MS / LEAST_MS);
   return PAD + share * (WIDTH - 2 * PAD);
-}
-
-/** Two significant digits, which is what the measurement supports. */
-function roundTo2(value: number): number {
-  const power = 10 ** Math.max(0, Math.floor(Math.log10(value)) - 1);
-  return Math.floor(value / power) * power;
 }

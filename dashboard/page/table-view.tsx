@@ -1,7 +1,6 @@
 /** The information of the graph as a table, for screen readers and for many nodes. */
 import { isFound } from '../room/search.ts';
-import { StateMark } from './bank.tsx';
-import { findableOf, looksOf } from './look.ts';
+import { findableOf, letterOf, looksOf } from './look.ts';
 import { usePage } from './page-context.ts';
 
 export function TableView() {
@@ -83,4 +82,9 @@ export function TableView() {
       </table>
     </div>
   );
+}
+
+function StateMark({ group }: { readonly group: number | null }) {
+  if (group === null) return null;
+  return <span class={`state-mark state-${Math.min(4, group)}`}>{letterOf(group)}</span>;
 }

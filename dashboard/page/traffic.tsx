@@ -1,5 +1,5 @@
 /**
- * Acknowledged writes per second as a line, failed requests as bars, and faults as bands. The current second is
+ * Settled payments per second as a line, late ones as bars, and faults as bands. The current second is
  * incomplete and not drawn; the line would always end in a dip.
  */
 import type { FaultView, TrafficSecond } from '../room/model.ts';

@@ -19,6 +19,7 @@ export const Command = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('conflict') }),
   /** a write that knows and replaces all concurrent values */
   z.strictObject({ do: z.literal('settle') }),
+  z.strictObject({ do: z.literal('spend-twice') }),
   z.strictObject({ do: z.literal('tour') }),
   z.strictObject({ do: z.literal('stop-tour') }),
 ]);

@@ -21,6 +21,7 @@ export interface RoomView {
   readonly told: number;
   readonly tour: TourView | null;
   readonly books: Books | null;
+  readonly twice: SpendTwice | null;
   readonly conflict: ConflictView | null;
 }
 
@@ -114,7 +115,7 @@ export interface LogLine {
   readonly fact: LogFact;
 }
 
-export const TOUR_STEPS = ['steady', 'cutP2p', 'cutHttp', 'kill', 'sum', 'heal'] as const;
+export const TOUR_STEPS = ['steady', 'cutP2p', 'cutHttp', 'kill', 'split', 'twice', 'heal', 'audit'] as const;
 export type TourStepName = (typeof TOUR_STEPS)[number];
 
 /** `waiting` → `announced` → `running` → one of the verdicts. */
@@ -131,10 +132,10 @@ export interface TourStep {
 }
 
 export type StepDetail =
-  | { readonly type: 'audited'; readonly transfers: number; readonly nodes: number }
+  | { readonly type: 'audited'; readonly transfers: number }
   | { readonly type: 'failed-requests'; readonly count: number }
   | { readonly type: 'stalled' }
-  | { readonly type: 'no-nodes' }
+  | { readonly type: 'violation' }
   | { readonly type: 'trouble'; readonly text: string };
 
 export interface TourView {
@@ -142,38 +143,69 @@ export interface TourView {
   readonly steps: readonly TourStep[];
 }
 
-/** The accounts as each node's own entries give them. Amounts in cents. */
+/** The ledger, as its sites last reported it. Amounts are in centavos. */
 export interface Books {
-  readonly accounts: readonly string[];
-  /** the total issued, which the accounts must always add up to */
-  readonly issued: number;
-  /** acknowledged transfers */
-  readonly acknowledged: number;
-  readonly nodes: readonly NodeBooks[];
-  /** newest first */
-  readonly recent: readonly Transfer[];
+  readonly layout: Layout;
+  readonly sites: readonly SiteView[];
+  readonly tally: TallyView;
 }
 
-export interface NodeBooks {
-  readonly node: string;
-  /** sum of its balances */
-  readonly sum: number;
-  readonly transfers: number;
-  /** acknowledged transfers that it does not have yet */
-  readonly missing: number;
-  /** in the order of `accounts` */
-  readonly balances: readonly number[];
+export interface Layout {
+  /** by site: its nodes */
+  readonly sites: Readonly<Record<string, readonly string[]>>;
+  /** all nodes, split so that the first site is cut off from the others */
+  readonly sides: readonly [readonly string[], readonly string[]];
 }
 
-export interface Transfer {
-  readonly id: number;
-  readonly from: number;
-  readonly to: number;
+export interface SiteView {
+  readonly name: string;
+  /** the site's own word, or `silent` if it did not answer */
+  readonly status: string;
+  readonly settledPerSecond: number;
+  /** the sites whose shares it cannot use now */
+  readonly frozen: readonly string[];
+  readonly accounts: readonly AccountView[];
+}
+
+export interface AccountView {
+  readonly name: string;
+  readonly balance: number;
+  /** by site */
+  readonly shares: Readonly<Record<string, number>>;
+  readonly in_transit: number;
+}
+
+/** What the room's payers were told in this session. */
+export interface TallyView {
+  readonly settled: number;
+  readonly rejected: number;
+  readonly pending: number;
+  /** the lowest balance or share that a site ever reported */
+  readonly lowest: number | null;
+  /** ids that got two different outcomes */
+  readonly twoOutcomes: number;
+  readonly spentTwice: number;
+}
+
+export function isViolated({ lowest, twoOutcomes, spentTwice }: TallyView): boolean {
+  return (lowest ?? 0) < 0 || twoOutcomes > 0 || spentTwice > 0;
+}
+
+/** Two simultaneous payments at two sites, each of the payer's whole balance. */
+export interface SpendTwice {
+  readonly from: string;
   readonly amount: number;
-  /** the node that acknowledged it */
-  readonly via: string;
-  /** nodes tried before */
-  readonly retries: number;
+  readonly attempts: readonly Attempt[];
+  readonly isOver: boolean;
+}
+
+export interface Attempt {
+  readonly site: string;
+  readonly id: string;
+  readonly to: string;
+  readonly outcome: 'pending' | 'settled' | 'no-funds' | 'funds-unreachable' | 'id-reused';
+  /** `output`: of the ledger's `receipt` command */
+  readonly receipt: { readonly json: string; readonly isValid: boolean; readonly output: string } | null;
 }
 
 /** Concurrent writes to one key. */
@@ -200,6 +232,7 @@ export type RoomEvent =
       | { readonly type: 'recovery'; readonly recovery: Recovery }
       | { readonly type: 'tour'; readonly tour: TourView }
       | { readonly type: 'books'; readonly books: Books }
+      | { readonly type: 'twice'; readonly twice: SpendTwice | null }
       | { readonly type: 'conflict'; readonly conflict: ConflictView }
       | { readonly type: 'fact'; readonly fact: LogFact }
     ));

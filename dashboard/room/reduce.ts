@@ -9,8 +9,7 @@ export const TRAFFIC_SECONDS = 180;
 export const LOG_LINES_MAX = 300;
 const FAULTS_MAX = 200;
 const RECOVERIES_MAX = 200;
-/** Keys that a client may send twice, to two nodes, with the same value. */
-const SENT_AGAIN_PREFIX = 'bank/';
+const LEDGER_HEARTBEAT = /^ledger\/.*\/heartbeat$/;
 /** Sessions that follow each other this quickly share one line of the log. */
 const SAME_RECONCILIATION_MS = 5000;
 /** Changes of mode that follow each other this quickly share one line of the log. */
@@ -29,6 +28,7 @@ export function emptyRoom(startedAt: number, backend: RoomView['backend']): Room
     told: 0,
     tour: null,
     books: null,
+    twice: null,
     conflict: null,
   };
 }
@@ -49,6 +49,8 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return { ...room, tour: event.tour };
     case 'books':
       return { ...room, books: event.books };
+    case 'twice':
+      return { ...room, twice: event.twice };
     case 'conflict':
       return { ...room, conflict: event.conflict };
     case 'fact':
@@ -130,8 +132,8 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
       return reconciled(room, at, node, event.pulled);
     }
     case 'conflict':
-      // A client sends a transfer again if it got no answer, so it may exist twice with the same value.
-      if (event.key.startsWith(SENT_AGAIN_PREFIX)) return room;
+      // A site writes its heartbeat at any of its nodes, so two of them may be concurrent.
+      if (LEDGER_HEARTBEAT.test(event.key)) return room;
       return room.log.some(({ fact }) => fact.type === 'conflict' && fact.key === event.key)
         ? room
         : told(room, at, { type: 'conflict', key: event.key, siblings: event.siblings });

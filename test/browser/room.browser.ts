@@ -41,7 +41,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await glyphs(page).nth(4).waitFor(BUDGET);
     assert.equal(await glyphs(page).count(), 5);
     await page.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
-    // A disc takes 300 ms to change its colour, and the bank's first transfer may come after the page has opened.
+    // A disc takes 300 ms to change its colour, and the first payment may come after the page has opened.
     await page.waitForFunction(
       () =>
         new Set([...document.querySelectorAll('.glyph .disc')].map((disc) => getComputedStyle(disc).fill))
@@ -88,11 +88,36 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.locator('.glyph[data-group="0"]').nth(4).waitFor(BUDGET);
   });
 
-  it('adds every account up to the same sum on every node', async () => {
-    await page.getByRole('button', { name: 'Bank' }).click();
-    const sum = page.locator('.bank-sum');
-    await sum.filter({ hasText: /R\$\s?80,000,000\.00.*the same on every node/ }).waitFor(BUDGET);
-    await screenshot(page, 'bank');
+  it('settles one of two payments of the same money, connected and in a cut, while both sides pay', async () => {
+    await page.getByRole('button', { name: 'Payments' }).click();
+    await shows(() => page.locator('.site .is-good').count(), 2);
+    assert.deepEqual((await spendTwice(page)).toSorted(), ['no-funds', 'settled']);
+    // South must have heard of the cheat's new money. Otherwise it answers `no-funds` during the cut.
+    await page.locator('[data-site="south"]').click();
+    await moreWrites(page, 40);
+    await shows(
+      () => page.locator('.shares tr:last-child td').allTextContents(),
+      ['1,000.00', '0.00', '–', '1,000.00'],
+    );
+
+    await page.getByRole('button', { name: 'Cut between sites' }).click();
+    await page.getByRole('columnheader', { name: 'north · frozen' }).waitFor(BUDGET);
+    assert.deepEqual(await spendTwice(page), ['settled', 'funds-unreachable']);
+    await moreWrites(page, 100);
+    assert.deepEqual(await spendTwice(page), ['settled', 'funds-unreachable']);
+    const rates = page.locator('.site strong');
+    await shows(async () => (await rates.allTextContents()).map((rate) => Number(rate) > 0), [true, true]);
+    const [download] = await Promise.all([
+      page.waitForEvent('download', BUDGET),
+      page.getByRole('link', { name: 'Receipt' }).click(),
+    ]);
+    assert.match(await readFile(await download.path(), 'utf8'), /Zeca.*"signature"/);
+    await screenshot(page, 'payments');
+    assert.deepEqual(await axe(page), []);
+
+    await page.getByRole('button', { name: 'Heal the cut' }).click();
+    await shows(() => page.locator('.is-frozen').count(), 0);
+    assert.match(await page.locator('.tally').innerText(), /^✓.*Spent twice: 0\. Ids with two outcomes: 0\./);
     await page.getByRole('button', { name: 'Lattice' }).click();
   });
 
@@ -149,12 +174,12 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     const evidence = JSON.parse(await readFile(await download.path(), 'utf8')) as {
       readonly faults: readonly { readonly proven: boolean; readonly until: number | null }[];
       readonly nodes: readonly { readonly root: { readonly signature: string } | null }[];
-      readonly audit: { readonly wrong: number } | null;
+      readonly audit: { readonly verdict: string };
     };
-    assert.equal(evidence.faults.length, 3);
+    assert.equal(evidence.faults.length, 4);
     assert.ok(evidence.faults.every(({ until }) => until !== null));
     assert.ok(evidence.nodes.every(({ root }) => root !== null && root.signature.length > 0));
-    assert.equal(evidence.audit?.wrong, 0);
+    assert.equal(evidence.audit.verdict, 'pass');
   });
 
   for (const theme of ['dark', 'light']) {
@@ -162,7 +187,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       it(`has nothing that axe complains of: ${theme}, ${language}`, async () => {
         const other = await open(`?lang=${language}&theme=${theme}`, { width: 1280, height: 720 });
         await glyphs(other).nth(4).waitFor(BUDGET);
-        for (const [index, view] of ['lattice', 'bank', 'table'].entries()) {
+        for (const [index, view] of ['lattice', 'payments', 'table'].entries()) {
           await other.locator('.tabs button').nth(index).click();
           await screenshot(other, `${view}-${theme}-${language}`);
           // The words of one language and the colours of the other theme were looked at with the other two pages.
@@ -240,6 +265,18 @@ function glyph(page: Page, name: string): Locator {
 
 async function choose(page: Page, name: string): Promise<void> {
   await page.locator('.chips').getByRole('button', { name, exact: true }).click();
+}
+
+/** @returns the outcomes of the two attempts, once the receipt is checked */
+async function spendTwice(page: Page): Promise<readonly string[]> {
+  const ids = page.locator('.attempt code');
+  const [before = 'none'] = await ids.allTextContents();
+  await page.getByRole('button', { name: 'Try to spend it twice' }).click();
+  const card = page.locator('.twice').filter({ hasNot: page.getByText(before, { exact: true }) });
+  await card.filter({ hasText: /Receipt: valid.*for the next try/ }).waitFor(BUDGET);
+  return page
+    .locator('.attempt')
+    .evaluateAll((all) => all.map((one) => one.getAttribute('data-outcome') ?? ''));
 }
 
 /** Waits for a picture. A busy machine may show another one for a moment, for example when heartbeats come late. */

@@ -2,7 +2,7 @@
  * `npm run demo:screenshots`: the pictures of docs/DEMO.md and its Portuguese twin, taken of real nodes while they are
  * broken and healed: English and dark, Portuguese and light, of the same moments. With `-- --containers`, it takes only
  * the picture of nodes in containers, which needs Docker. With `-- --zones`, it takes only that of zones. With
- * `-- --fifty`, it takes only that of fifty containers, and prints how long the page's frames take.
+ * `-- --fifty`, it only prints how long the page's frames take on fifty containers.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -30,7 +30,7 @@ if (NO_CHROMIUM !== false) {
   const onProcesses = hasZones ? ['--nodes', '6', '--zones', '3'] : [];
   const demo = isCrowd
     ? await startDemo(FIFTY, LONG_BUDGET.timeout)
-    : await startDemo(isOnContainers ? ['--cluster', 'containers', '--nodes', '3'] : onProcesses);
+    : await startDemo(isOnContainers ? ['--cluster', 'containers', '--nodes', '4'] : onProcesses);
   const browser = await launchChromium();
   try {
     const [en, pt, phone] = await Promise.all([
@@ -55,7 +55,7 @@ if (NO_CHROMIUM !== false) {
 
 /** One node is cut off from gossip by the kernel's packet filter. */
 async function tellOfContainers(en: Page, pt: Page): Promise<void> {
-  await en.locator('[data-group="0"][data-mode="P2P"]').nth(2).waitFor(BUDGET);
+  await en.locator('[data-group="0"][data-mode="P2P"]').nth(3).waitFor(BUDGET);
   await moreWrites(en, 60);
   for (const page of [en, pt]) await page.locator('.chips').getByRole('button', { name: 'node2' }).click();
   await en.locator('.deeds').getByRole('button', { name: 'P2P' }).click();
@@ -93,8 +93,6 @@ async function tellOfFifty(page: Page): Promise<void> {
   await page.locator('.target-list select').selectOption('node7');
   await moreWrites(page, 16);
   console.log(tellFrames(await gapsBetweenFrames(page, 10_000)));
-  await areOne(49);
-  await picture(page, 'fifty-en');
 }
 
 async function bothOf(en: Page, pt: Page, name: string): Promise<void> {
@@ -112,14 +110,14 @@ async function tell(en: Page, pt: Page, phone: Page): Promise<void> {
       .waitFor(BUDGET);
 
   await en.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
-  await moreWrites(en, 200);
+  await moreWrites(en, 120);
   await both('steady');
   await picture(phone, 'phone');
 
   await en.locator('.deeds').getByRole('button', { name: 'P2P' }).click();
   await en.locator('[data-mode="HTTP"]').nth(4).waitFor(BUDGET);
   await en.getByText('✓ verified').waitFor(BUDGET);
-  await moreWrites(en, 160);
+  await moreWrites(en, 80);
   await both('http-carries');
   await press('Heal all');
   await en.locator('[data-mode="P2P"]').nth(4).waitFor(BUDGET);
@@ -128,11 +126,16 @@ async function tell(en: Page, pt: Page, phone: Page): Promise<void> {
   await press('Partition');
   await en.locator('.glyph[data-group="1"]').nth(1).waitFor(BUDGET);
   await en.getByText('✓ verified').waitFor(BUDGET);
-  await moreWrites(en, 120);
   await both('partition');
+  for (const page of [en, pt]) await page.locator('.tabs button').nth(1).click();
+  await en.locator('.is-frozen').first().waitFor(BUDGET);
+  await press('Try to spend it twice');
+  await en.getByText('for the next try').waitFor(BUDGET);
+  await moreWrites(en, 40);
+  await both('payments');
+  for (const page of [en, pt]) await page.locator('.tabs button').nth(0).click();
   await press('Heal all');
   await groups(5);
-  await moreWrites(en, 100);
 
   await press('Create a conflict');
   await en.locator('.conflict').getByText('5 nodes agree').waitFor(BUDGET);
@@ -140,14 +143,9 @@ async function tell(en: Page, pt: Page, phone: Page): Promise<void> {
   await press('Resolve it');
 
   await press('Start the tour');
-  await en.locator('.tour-step.is-running').nth(0).waitFor(BUDGET);
   await en.locator('.tour-step:nth-child(4).is-running').waitFor(BUDGET);
-  await moreWrites(en, 40);
+  await en.locator('.site').getByText('without south').waitFor(BUDGET);
   await both('killed');
-  await en.locator('.tour-step:nth-child(5).is-pass').waitFor(BUDGET);
-  for (const page of [en, pt]) await page.locator('.tabs button').nth(1).click();
-  await both('bank');
-  for (const page of [en, pt]) await page.locator('.tabs button').nth(0).click();
   await en.locator('.tour-end').waitFor(BUDGET);
   await both('verdict');
 }

@@ -1,33 +1,36 @@
 /**
  * The evidence of a session as one JSON document: the faults and the proof that each took effect, what the nodes
- * reported, how long each recovery took, the verdicts of the tour, a fresh audit of the bank, and each node's signature
- * of its root. Third parties can check these signatures with the nodes' public identities.
+ * reported, how long each recovery took, the verdicts of the tour, a fresh audit of the ledger, and each node's
+ * signature of its root. Third parties can check these signatures with the nodes' public identities.
  */
+import { readFile } from 'node:fs/promises';
+import path from 'node:path';
 import type { RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 import { faultsInForce } from '../../../dashboard/room/reduce.ts';
 import type { StateResponse } from '../../../node/http/schemas.ts';
-import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
+import type { Ledger } from '../../lattice/ledger/sites.ts';
 import type { Clients } from '../clients.ts';
-import { until } from '../patience.ts';
-import type { Audit, Bank } from './bank.ts';
+import { auditLedger } from './audit.ts';
+import type { Audit } from './audit.ts';
 import type { KeptEvidence } from './harm.ts';
+import type { Payers } from './payers.ts';
 
-/** A fault may keep transfers from a node until it is healed, so the audit does not wait long then. */
-const AUDIT_BUDGET_MS = { underFaults: 5000, healed: 30_000 } as const;
-const AUDIT_EVERY_MS = 100;
+/** The payers wait while the sites come to agree. A fault may prevent that, so the audit does not wait then. */
+const AUDIT_BUDGET_MS = { underFaults: 0, healed: 30_000 } as const;
 
 export interface EvidenceSources {
   readonly cluster: Cluster;
   readonly clients: Clients;
-  readonly bank: Bank;
+  readonly ledger: Ledger;
+  readonly payers: Payers;
   readonly view: RoomView;
   readonly facts: readonly RoomEvent[];
   readonly faults: readonly KeptEvidence[];
 }
 
 interface SessionEvidence {
-  readonly schema: 'aethel-room-evidence/1';
+  readonly schema: 'aethel-room-evidence/2';
   readonly writtenAt: string;
   readonly startedAt: string;
   readonly run: string;
@@ -44,15 +47,17 @@ interface SessionEvidence {
   readonly faults: readonly (RoomView['faults'][number] & { readonly evidence: readonly KeptEvidence[] })[];
   readonly recoveries: RoomView['recoveries'];
   readonly tour: RoomView['tour'];
-  /** null: not every running node could be read */
-  readonly audit: Audit | null;
+  /** has the public keys that check the receipts */
+  readonly genesis: unknown;
+  readonly audit: Audit;
+  readonly twice: RoomView['twice'];
   readonly conflict: RoomView['conflict'];
   readonly traffic: RoomView['traffic'];
   readonly events: readonly RoomEvent[];
 }
 
 export async function gatherEvidence(sources: EvidenceSources): Promise<SessionEvidence> {
-  const { cluster, clients, bank, view } = sources;
+  const { cluster, clients, ledger, payers, view } = sources;
   const up = cluster.nodes.filter(({ state }) => state === 'running');
   const [roots, audit] = await Promise.all([
     Promise.all(
@@ -65,10 +70,10 @@ export async function gatherEvidence(sources: EvidenceSources): Promise<SessionE
           : null,
       ),
     ),
-    settledAudit(bank, up, AUDIT_BUDGET_MS[faultsInForce(view).length > 0 ? 'underFaults' : 'healed']),
+    auditLedger(ledger, payers, AUDIT_BUDGET_MS[faultsInForce(view).length > 0 ? 'underFaults' : 'healed']),
   ]);
   return {
-    schema: 'aethel-room-evidence/1',
+    schema: 'aethel-room-evidence/2',
     writtenAt: new Date().toISOString(),
     startedAt: new Date(view.cluster.startedAt).toISOString(),
     run: cluster.runId,
@@ -86,30 +91,11 @@ export async function gatherEvidence(sources: EvidenceSources): Promise<SessionE
     })),
     recoveries: view.recoveries,
     tour: view.tour,
+    genesis: JSON.parse(await readFile(path.join(ledger.directory, 'genesis.json'), 'utf8')),
     audit,
+    twice: view.twice,
     conflict: view.conflict,
     traffic: view.traffic,
     events: sources.facts,
   };
-}
-
-/**
- * Writes that were acknowledged just now may not have arrived everywhere yet. So the audit is repeated until none is
- * missing, or until the time is up.
- */
-async function settledAudit(
-  bank: Bank,
-  nodes: readonly ClusterNode[],
-  budgetMs: number,
-): Promise<Audit | null> {
-  const count = bank.acknowledged;
-  let last: Audit | null = null;
-  await until(
-    async () => {
-      last = await bank.audit(nodes, count).catch(() => null);
-      return last?.wrong === 0;
-    },
-    { budgetMs, everyMs: AUDIT_EVERY_MS },
-  );
-  return last;
 }

@@ -4,15 +4,19 @@ import { emptyRoom, faultsInForce } from '../../../dashboard/room/reduce.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { Harm } from './harm.ts';
+import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
+import type { RoomModules } from './room.ts';
 import { RoomRefusal } from './server.ts';
 import { Tour } from './tour.ts';
 import type { TourModules } from './tour.ts';
 import { until } from '../patience.ts';
 
+const LAYOUT = layoutOf(['node1', 'node2', 'node3'], []);
+
 describe('the room', () => {
   it('starts one tour when a second command comes while it lifts the faults, and can stop it then', async () => {
-    const room = new Room(standIns().cluster, () => undefined, {
+    const room = new Room(standIns().modules, () => undefined, {
       pace: { readMs: 0, transfers: 1, budgetMs: 0 },
     });
     await room.execute({ do: 'kill', node: 'node3' });
@@ -24,24 +28,24 @@ describe('the room', () => {
     expect(first.status).toBe('fulfilled');
     expect(second).toMatchObject({ reason: expect.any(RoomRefusal) });
     await until(() => room.view.tour?.running === false, { everyMs: 5, budgetMs: 10_000 });
-    expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(Array(6).fill('skipped'));
+    expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(Array(8).fill('skipped'));
   });
 
   it('refuses a conflict across a partition, and names the reason', async () => {
-    const room = new Room(standIns().cluster, () => undefined);
+    const room = new Room(standIns().modules, () => undefined);
     await room.execute({ do: 'partition', groups: [['node1'], ['node2', 'node3']], lung: 'both' });
     await expect(room.execute({ do: 'conflict' })).rejects.toThrow('node1 and node3 cannot reach each other');
   });
 
   it('refuses to kill a frozen node', async () => {
-    const room = new Room(standIns().cluster, () => undefined);
+    const room = new Room(standIns().modules, () => undefined);
     await room.execute({ do: 'freeze', node: 'node2' });
     await expect(room.execute({ do: 'kill', node: 'node2' })).rejects.toThrow(RoomRefusal);
   });
 
   it('lifts the other faults when one cannot be lifted, and that one at the next try', async () => {
-    const { cluster, stuck } = standIns();
-    const room = new Room(cluster, () => undefined);
+    const { modules, stuck } = standIns();
+    const room = new Room(modules, () => undefined);
     await room.execute({ do: 'kill', node: 'node1' });
     await room.execute({ do: 'freeze', node: 'node2' });
     stuck.add('kill');
@@ -78,15 +82,11 @@ describe('the tour', () => {
     expect(events.at(-1)).toMatchObject({ tour: { running: false } });
   });
 
-  it('does not confirm the sum on no nodes', async () => {
-    const { cluster, nodes } = standIns();
-    const { step, play } = tourOn(cluster, {
-      sum: () => {
-        for (const node of nodes) node.state = 'stopped';
-      },
-    });
+  it('refutes every step after the tally has shown a violation', async () => {
+    const { step, tally, play } = tourOn(standIns().cluster, { heal: () => (tally.lowest = -1) });
     await play();
-    expect(step('sum')).toMatchObject({ state: 'inconclusive', detail: { type: 'no-nodes' } });
+    expect(step('split')?.state).toBe('pass');
+    expect(step('audit')).toMatchObject({ state: 'fail', detail: { type: 'violation' } });
   });
 
   it.each([
@@ -95,7 +95,7 @@ describe('the tour', () => {
   ])('%s', async (_, transfersPerLook, outcome) => {
     const { step, play } = tourOn(standIns().cluster, {}, transfersPerLook);
     await play();
-    expect(step('kill')).toMatchObject(outcome);
+    expect(step('split')).toMatchObject(outcome);
   });
 });
 
@@ -125,7 +125,7 @@ function standIns() {
     return { inject, evidence, lift, heal: () => lift().then(evidence) };
   };
   const cluster = { backend: 'processes', nodes, supports: () => null, fault } as unknown as Cluster;
-  return { cluster, nodes, stuck };
+  return { cluster, stuck, modules: { cluster, layout: LAYOUT } as RoomModules };
 }
 
 /** A tour that never waits. Every recovery is over at once, and every audit finds nothing wrong. */
@@ -137,7 +137,7 @@ function tourOn(
   const events: RoomEvent[] = [];
   const stop = new AbortController();
   let view = emptyRoom(0, 'processes');
-  let acknowledged = 0;
+  let settled = 0;
   const apply = (event: RoomEvent): void => {
     events.push(event);
     if (event.type !== 'tour') return;
@@ -150,14 +150,22 @@ function tourOn(
       view = { ...view, recoveries: [...view.recoveries, { id, fault: id, after, from, until: from }] };
     },
   });
-  const bank = {
-    get acknowledged() {
-      return (acknowledged += transfersPerLook);
+  const tally = { lowest: 0 };
+  const modules = {
+    cluster,
+    layout: LAYOUT,
+    payers: {
+      tally: { view: tally },
+      settledAt: () => (settled += transfersPerLook),
+      spendTwice: () => undefined,
     },
-    audit: async () => ({ wrong: 0, acknowledged, nodes: [] }),
+    audit: async () => ({ verdict: 'pass', compared: { settled } }),
+    harm,
+    recoveries: { of: () => 'over' },
+    view: () => view,
+    apply,
   };
-  const modules = { cluster, bank, harm, recoveries: { of: () => 'over' }, view: () => view, apply };
   const tour = new Tour(modules as unknown as TourModules, { readMs: 0, transfers: 100, budgetMs: 0 });
   const step = (name: TourStepName) => view.tour?.steps.find((one) => one.name === name);
-  return { events, stop, step, play: () => tour.play(stop.signal) };
+  return { events, stop, step, tally, play: () => tour.play(stop.signal) };
 }

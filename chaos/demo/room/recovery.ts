@@ -1,7 +1,7 @@
 /**
  * Measures recoveries: the time from a fault, or from its end, until writes made afterwards are on every running node.
  * One write is made on each side of the fault. A partition ends only when it is healed, so its recovery takes at least
- * that long. Principle 17 of the PFMI limits this time to two hours.
+ * that long.
  */
 import type { FaultDeed, FaultView, Recovery, RoomEvent } from '../../../dashboard/room/model.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';

@@ -4,6 +4,10 @@ import { faultsInForce } from '../../../dashboard/room/reduce.ts';
 import { poll } from '../../kernel/poll.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import { openCluster } from '../../faults/cluster.ts';
+import { Ledger } from '../../lattice/ledger/sites.ts';
+import type { Audit } from './audit.ts';
+import { layoutOf } from './layout.ts';
+import { ISSUED } from './payers.ts';
 import { Room } from './room.ts';
 import { RoomRefusal } from './server.ts';
 
@@ -11,6 +15,7 @@ const BUDGET_MS = 60_000;
 
 describe('the control room on real nodes', () => {
   let cluster: Cluster;
+  let ledger: Ledger;
   let room: Room;
   let running: Promise<void>;
   const ended = new AbortController();
@@ -18,22 +23,30 @@ describe('the control room on real nodes', () => {
 
   beforeAll(async () => {
     cluster = await openCluster('processes', {
-      nodes: 3,
+      nodes: 4,
       zones: ['a', 'b'],
       runId: `room-${randomBytes(4).toString('hex')}`,
     });
-    room = new Room(cluster, (event) => events.push(event), { pace: { readMs: 0, transfers: 10 } });
+    const layout = layoutOf(
+      cluster.nodes.map(({ name }) => name),
+      [],
+    );
+    ledger = await Ledger.start({ cluster, sites: layout.sites, issued: ISSUED });
+    room = new Room({ cluster, ledger, layout }, (event) => events.push(event), {
+      pace: { readMs: 0, transfers: 10 },
+    });
     running = room.run(ended.signal);
     await seen(() => room.view.cluster.nodes.every(({ said }) => said?.mode === 'P2P'));
-  }, BUDGET_MS);
+  }, 3 * BUDGET_MS);
   afterAll(async () => {
     ended.abort();
     await running;
+    await ledger.close();
     expect((await cluster.close()).leftovers).toEqual([]);
   }, BUDGET_MS);
 
   it('shows the zone that each node names', () => {
-    expect(room.view.cluster.nodes.map(({ zone }) => zone)).toEqual(['a', 'b', null]);
+    expect(room.view.cluster.nodes.map(({ zone }) => zone)).toEqual(['a', 'b', null, null]);
   });
 
   it(
@@ -49,9 +62,15 @@ describe('the control room on real nodes', () => {
         cutP2p: 'pass',
         cutHttp: 'pass',
         kill: 'pass',
-        sum: 'pass',
+        split: 'pass',
+        twice: 'pass',
         heal: 'pass',
+        audit: 'pass',
       });
+      expect(room.view.twice?.attempts.map(({ outcome }) => outcome)).toEqual([
+        'settled',
+        'funds-unreachable',
+      ]);
       expect(faultsInForce(room.view)).toEqual([]);
       expect(cluster.nodes.every(({ state }) => state === 'running')).toBe(true);
     },
@@ -89,29 +108,11 @@ describe('the control room on real nodes', () => {
   );
 
   it(
-    'shows the last books of a node that came back until it has read them again',
-    async () => {
-      await room.execute({ do: 'kill', node: 'node1' });
-      await seen(() => room.view.cluster.nodes[0]?.reach === 'down');
-      // The node is reported as back, but it cannot be read yet.
-      room.apply({ type: 'reach', at: Date.now(), node: 'node1', reach: 'up' });
-      const before = room.view.books;
-      await seen(() => room.view.books !== before);
-      const { books } = room.view;
-      await room.execute({ do: 'heal-all' });
-      expect(books?.nodes[0]).toMatchObject({ node: 'node1', sum: books?.issued });
-      await seen(() => (room.view.books?.nodes[0]?.transfers ?? 0) > (books?.acknowledged ?? 0));
-      await seen(() => mode('node1') === 'P2P');
-    },
-    BUDGET_MS,
-  );
-
-  it(
     'makes a conflict that every node shows alike, and settles it',
     async () => {
       await room.execute({ do: 'conflict' });
       expect(room.view.conflict?.siblings).toHaveLength(1);
-      expect(room.view.conflict?.agreeing).toEqual(['node1', 'node2', 'node3']);
+      expect(room.view.conflict?.agreeing).toEqual(['node1', 'node2', 'node3', 'node4']);
       await room.execute({ do: 'settle' });
       expect(room.view.conflict).toMatchObject({ settled: true, siblings: [] });
       await expect(room.execute({ do: 'settle' })).rejects.toThrow(RoomRefusal);
@@ -131,24 +132,25 @@ describe('the control room on real nodes', () => {
   });
 
   it(
-    'gathers evidence: every fault with its proof, an audit that finds every transfer on every node, signed roots',
+    'gathers evidence: every fault with its proof, an audit that allows for a visitor, signed roots',
     async () => {
+      const visit = { id: 'north.visit', from: 'Aurora', to: 'Serra', amount: 1 };
+      expect((await ledger.processes[0]?.pay(visit, 30_000))?.outcome).toBe('settled');
       const evidence = JSON.parse(JSON.stringify(await room.evidence())) as {
         readonly faults: readonly { readonly evidence: readonly unknown[] }[];
-        readonly audit: {
-          readonly wrong: number;
-          readonly acknowledged: number;
-          readonly issued: number;
-          readonly nodes: readonly { readonly sum: number }[];
-        };
+        readonly audit: Audit;
+        readonly genesis: { readonly sites: readonly unknown[] };
         readonly nodes: readonly { readonly root: { readonly signature: string } }[];
         readonly events: readonly unknown[];
       };
       expect(evidence.faults.length).toBeGreaterThanOrEqual(6);
       expect(evidence.faults.every(({ evidence: kept }) => kept.length > 0)).toBe(true);
-      expect(evidence.audit.wrong).toBe(0);
-      expect(evidence.audit.acknowledged).toBeGreaterThan(0);
-      expect(evidence.audit.nodes.map(({ sum }) => sum)).toEqual(Array(3).fill(evidence.audit.issued));
+      expect(evidence.audit).toMatchObject({
+        verdict: 'pass',
+        replay: { output: expect.stringMatching(/^sound/) },
+      });
+      expect(evidence.audit.compared?.settled).toBeGreaterThan(0);
+      expect(evidence.genesis.sites).toHaveLength(2);
       expect(evidence.nodes.every(({ root }) => root.signature.length > 0)).toBe(true);
       expect(evidence.events.length).toBeGreaterThan(10);
     },

@@ -1,23 +1,25 @@
 /**
- * The control room behind the page: it watches a cluster, lets the bank use it, and carries out the commands of the
- * page. Every event goes through `apply`, so the room and its pages build their views from the same events.
+ * The control room behind the page: it watches a cluster, lets payers use its ledger, and carries out the page's
+ * commands. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
 import { errorMessage } from '../../kernel/error-message.ts';
 import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import type { Command } from '../../../dashboard/room/commands.ts';
-import type { ConflictView, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
+import type { ConflictView, Layout, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
 import type { StatusSnapshot } from '../../../dashboard/view.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import type { EntryResponse } from '../../../node/http/schemas.ts';
+import type { Ledger } from '../../lattice/ledger/sites.ts';
 import { Clients } from '../clients.ts';
 import { pause, until } from '../patience.ts';
 import { watchCluster } from '../watch.ts';
-import { Bank } from './bank.ts';
+import { auditLedger } from './audit.ts';
 import { gatherEvidence } from './evidence.ts';
 import { Harm } from './harm.ts';
+import { Payers } from './payers.ts';
 import { Recoveries } from './recovery.ts';
 import { RoomRefusal } from './server.ts';
 import { PITCH_PACE, Tour } from './tour.ts';
@@ -30,11 +32,17 @@ const LOOK_AFTER_MS = 1500;
 const LOOK_AT_FAULTS_MS = { processes: 2000, containers: 6000 } as const;
 /** Two simultaneous writes usually make a conflict, but not always. */
 const CONFLICT_TRIES = 20;
-/** How long a command waits for a node. Unlike the bank's clients, it cannot turn to another one. */
+/** How long a command waits for a node. */
 const COMMAND_BUDGET_MS = 30_000;
 const SPREADING = { budgetMs: COMMAND_BUDGET_MS, everyMs: 50 } as const;
 /** Events kept for the evidence of the session. */
 const FACTS_KEPT = 20_000;
+
+export interface RoomModules {
+  readonly cluster: Cluster;
+  readonly ledger: Ledger;
+  readonly layout: Layout;
+}
 
 export interface RoomOptions {
   readonly pace?: TourPace;
@@ -44,7 +52,9 @@ export class Room {
   readonly #cluster: Cluster;
   readonly #clients: Clients;
   readonly #patientClients: Clients;
-  readonly #bank: Bank;
+  readonly #ledger: Ledger;
+  readonly #layout: Layout;
+  readonly #payers: Payers;
   readonly #harm: Harm;
   readonly #recoveries: Recoveries;
   readonly #pace: TourPace;
@@ -57,14 +67,20 @@ export class Room {
   #showings = 0;
 
   /** @param published gets every event after it has changed the view */
-  constructor(cluster: Cluster, published: (event: RoomEvent) => void, options: RoomOptions = {}) {
+  constructor(
+    { cluster, ledger, layout }: RoomModules,
+    published: (event: RoomEvent) => void,
+    options: RoomOptions = {},
+  ) {
     this.#cluster = cluster;
     this.#published = published;
     this.#pace = options.pace ?? PITCH_PACE;
     this.#view = emptyRoom(Date.now(), cluster.backend);
     this.#clients = new Clients(cluster);
     this.#patientClients = new Clients(cluster, COMMAND_BUDGET_MS);
-    this.#bank = new Bank(cluster, this.apply);
+    this.#ledger = ledger;
+    this.#layout = layout;
+    this.#payers = new Payers({ ledger, layout, apply: this.apply });
     this.#recoveries = new Recoveries(cluster, this.#clients, this.apply);
     this.#harm = new Harm(cluster, {
       apply: this.apply,
@@ -86,7 +102,6 @@ export class Room {
     }
     // An event changes the view, so the next status is news even if it equals the last one.
     if (slim.type === 'lattice') this.#lastStatus.delete(slim.node);
-    if (slim.type === 'reach' && slim.reach === 'up') this.#bank.forget(slim.node);
     this.#view = reduceRoom(this.#view, slim);
     if (FACTUAL.has(slim.type)) {
       this.#facts.push(slim);
@@ -101,7 +116,7 @@ export class Room {
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'started', nodes: nodes.length } });
     await Promise.all([
       watchCluster({ cluster: this.#cluster, clients: this.#clients, apply: this.apply }, signal),
-      this.#bank.run(signal),
+      this.#payers.run(signal),
       this.#recoveries.watch(signal),
       this.#tick(signal),
       this.#lookAtFaults(signal),
@@ -137,6 +152,8 @@ export class Room {
         return this.#conflict();
       case 'settle':
         return this.#settle();
+      case 'spend-twice':
+        return this.#payers.spendTwice();
       case 'tour':
         return this.#startTour();
       case 'stop-tour':
@@ -149,7 +166,8 @@ export class Room {
     return gatherEvidence({
       cluster: this.#cluster,
       clients: this.#patientClients,
-      bank: this.#bank,
+      ledger: this.#ledger,
+      payers: this.#payers,
       view: this.#view,
       facts: this.#facts,
       faults: this.#harm.evidence,
@@ -255,7 +273,9 @@ export class Room {
     const stop = new AbortController();
     const modules = {
       cluster: this.#cluster,
-      bank: this.#bank,
+      layout: this.#layout,
+      payers: this.#payers,
+      audit: (budgetMs: number) => auditLedger(this.#ledger, this.#payers, budgetMs),
       harm: this.#harm,
       recoveries: this.#recoveries,
       view: () => this.#view,
@@ -304,6 +324,7 @@ const FACTUAL: ReadonlySet<RoomEvent['type']> = new Set([
   'ended',
   'recovery',
   'tour',
+  'twice',
   'conflict',
   'fact',
 ]);

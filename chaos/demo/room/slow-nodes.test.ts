@@ -1,13 +1,12 @@
 /** The room's commands on a slow machine. The nodes are stand-ins, and the time is virtual. */
 import type { ConflictView } from '../../../dashboard/room/model.ts';
-import { emptyRoom } from '../../../dashboard/room/reduce.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import { MACHINE_TIME } from '../../kernel/time.ts';
 import type { LatticeClient } from '../../backends/client.ts';
 import { Clients } from '../clients.ts';
-import type { Bank } from './bank.ts';
-import { gatherEvidence } from './evidence.ts';
+import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
+import type { RoomModules } from './room.ts';
 
 const NAMES = ['node1', 'node2', 'node3'];
 /** How long a write takes to reach each node. */
@@ -16,6 +15,7 @@ const cluster = {
   backend: 'processes',
   nodes: NAMES.map((name) => ({ name, state: 'running', url: 'http://127.0.0.1:1' })),
 } as unknown as Cluster;
+const modules = { cluster, layout: layoutOf(NAMES, []) } as RoomModules;
 
 interface Written {
   readonly key: string;
@@ -40,7 +40,7 @@ beforeEach(() => {
 describe('a conflict whose writes spread slowly', () => {
   it('is made with one try, and never shown as settled', async () => {
     const shown: ConflictView[] = [];
-    const room = new Room(cluster, (event) => event.type === 'conflict' && shown.push(event.conflict));
+    const room = new Room(modules, (event) => event.type === 'conflict' && shown.push(event.conflict));
     await room.execute({ do: 'conflict' });
     expect(written).toHaveLength(2);
     expect(shown.filter(({ settled }) => settled)).toEqual([]);
@@ -49,35 +49,19 @@ describe('a conflict whose writes spread slowly', () => {
 
   it('is tried again when one write replaced the other', async () => {
     written.push({ key: 'notice/1', value: 'later', node: '', at: now, replaces: written });
-    const room = new Room(cluster, () => undefined);
+    const room = new Room(modules, () => undefined);
     await room.execute({ do: 'conflict' });
     expect(room.view.conflict).toMatchObject({ key: 'notice/2', agreeing: NAMES });
   });
 
   it('can be settled as soon as it is shown', async () => {
     const first = Promise.withResolvers<void>();
-    const room = new Room(cluster, ({ type }) => type === 'conflict' && first.resolve());
+    const room = new Room(modules, ({ type }) => type === 'conflict' && first.resolve());
     await Promise.all([
       room.execute({ do: 'conflict' }),
       first.promise.then(() => room.execute({ do: 'settle' })),
     ]);
     expect(room.view.conflict).toMatchObject({ settled: true, siblings: [], agreeing: NAMES });
-  });
-});
-
-describe('the audit of the evidence', () => {
-  it('waits for the transfers from before it began, although later ones are always on their way', async () => {
-    // One transfer is acknowledged each millisecond, and takes 8 s to arrive.
-    const bank = {
-      get acknowledged() {
-        return now;
-      },
-      audit: async (_: unknown, count = now) => ({ wrong: Math.max(0, count - (now - 8000)) }),
-    } as unknown as Bank;
-    const view = emptyRoom(0, 'processes');
-    const clients = new Clients(cluster);
-    const { audit } = await gatherEvidence({ cluster, clients, bank, view, facts: [], faults: [] });
-    expect(audit?.wrong).toBe(0);
   });
 });
 

@@ -1,13 +1,15 @@
 /**
- * The tour: six steps that show what the lattice can do. Each step announces what it expects and leaves time to read
- * it. Then it acts, measures, lets people look, and gives its verdict. A step fails if its claim did not hold in time,
- * or if a request of a client failed that should not have. It is inconclusive if its fault was not proven.
+ * The tour: steps that show what the lattice and its ledger can do. Each announces what it expects and leaves time to
+ * read it. Then it acts, measures, lets people look, and gives its verdict. A step fails if its claim did not hold in
+ * time, or if the tally shows a violation. It is inconclusive if its fault was not proven.
  */
 import { errorMessage } from '../../kernel/error-message.ts';
-import { TOUR_STEPS } from '../../../dashboard/room/model.ts';
+import { isViolated, TOUR_STEPS } from '../../../dashboard/room/model.ts';
 import type {
+  Layout,
   RoomEvent,
   RoomView,
+  SiteView,
   StepDetail,
   TourStep,
   TourStepName,
@@ -16,13 +18,16 @@ import type {
 import { groupsOf } from '../../../dashboard/room/groups.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import { pause, until } from '../patience.ts';
-import type { Bank } from './bank.ts';
+import type { Audit } from './audit.ts';
 import type { Harm } from './harm.ts';
+import type { Payers } from './payers.ts';
 import type { Recoveries } from './recovery.ts';
 
 export interface TourModules {
   readonly cluster: Cluster;
-  readonly bank: Bank;
+  readonly layout: Layout;
+  readonly payers: Payers;
+  readonly audit: (budgetMs: number) => Promise<Audit>;
   readonly harm: Harm;
   readonly recoveries: Recoveries;
   readonly view: () => RoomView;
@@ -32,14 +37,14 @@ export interface TourModules {
 export interface TourPace {
   /** to read a hypothesis before anything happens */
   readonly readMs: number;
-  /** acknowledged transfers during the fault before the verdict, so that there is something to look at */
+  /** settled payments at each site during the fault, before the verdict, so that there is something to look at */
   readonly transfers: number;
   /** for each thing that a step waits for; default: `BUDGET_MS` */
   readonly budgetMs?: number;
 }
 
-/** The pace for a live audience. At twenty transfers a second, they watch for about six seconds. */
-export const PITCH_PACE: TourPace = { readMs: 6000, transfers: 120 };
+/** The pace for a live audience. At ten payments a second at each site, they watch for about six seconds. */
+export const PITCH_PACE: TourPace = { readMs: 6000, transfers: 60 };
 
 /** Many times the usual time (DESIGN, section 8), because the machine may be busy. The measured time is shown. */
 const BUDGET_MS = 20_000;
@@ -51,21 +56,27 @@ interface Outcome {
   readonly detail: StepDetail | null;
 }
 
+const FAILED: Outcome = { state: 'fail', tookMs: null, detail: null };
+const VIOLATED: Outcome = { state: 'fail', tookMs: null, detail: { type: 'violation' } };
 const STALLED: Outcome = { state: 'fail', tookMs: null, detail: { type: 'stalled' } };
 
 export class Tour {
   readonly #modules: TourModules;
   readonly #pace: TourPace;
+  readonly #sites: readonly string[];
+  /** a node of the last site */
+  readonly #victim: string;
   #steps: readonly TourStep[];
 
   constructor(modules: TourModules, pace: TourPace) {
     this.#modules = modules;
     this.#pace = pace;
-    const victim = modules.cluster.nodes.at(-1)?.name ?? null;
+    this.#sites = Object.keys(modules.layout.sites);
+    this.#victim = Object.values(modules.layout.sites).flat().at(-1) ?? '';
     this.#steps = TOUR_STEPS.map((name) => ({
       name,
       state: 'waiting',
-      node: name === 'kill' || name === 'heal' ? victim : null,
+      node: name === 'kill' ? this.#victim : null,
       tookMs: null,
       detail: null,
     }));
@@ -85,7 +96,7 @@ export class Tour {
         continue;
       }
       this.#change(name, { state: 'running' });
-      const outcome = await this.#act(name, signal).catch((error: unknown): Outcome => ({
+      const acted = await this.#act(name, signal).catch((error: unknown): Outcome => ({
         state: 'inconclusive',
         tookMs: null,
         detail: { type: 'trouble', text: errorMessage(error) },
@@ -94,6 +105,7 @@ export class Tour {
         this.#change(name, { state: 'skipped' });
         continue;
       }
+      const outcome = isViolated(this.#modules.payers.tally.view) ? VIOLATED : acted;
       this.#change(name, outcome);
       apply({
         type: 'fact',
@@ -115,10 +127,14 @@ export class Tour {
         return this.#cutLung('http', 'P2P', signal);
       case 'kill':
         return this.#killOne(signal);
-      case 'sum':
-        return this.#sumUp(signal);
+      case 'split':
+        return this.#split(signal);
+      case 'twice':
+        return this.#spendTwice(signal);
       case 'heal':
         return this.#healAll(signal);
+      case 'audit':
+        return this.#audit();
     }
   }
 
@@ -155,51 +171,70 @@ export class Tour {
     return this.#judged(back === null ? null : tookMs, this.#failed() - failedBefore, isProven);
   }
 
+  /** Kills a node of the last site, which must pause, and starts it again. The time is that of the restart. */
   async #killOne(signal: AbortSignal): Promise<Outcome> {
-    const victim = this.#modules.cluster.nodes.at(-1)?.name ?? '';
-    const { id } = await this.#modules.harm.begin({ kind: 'kill', node: victim });
-    const carried = await this.#patiently(() => this.#isOver(id, 'fault'), signal);
-    if (!(await this.#watchTransfers(signal))) return STALLED;
+    const { harm } = this.#modules;
+    const { id } = await harm.begin({ kind: 'kill', node: this.#victim });
+    const paused = await this.#patiently(() => this.#reports().at(-1)?.status === 'paused', signal);
+    const othersPay = await this.#watchTransfers(signal, this.#sites.slice(0, -1));
     const isProven = await this.#isProven(id, signal);
-    // Requests to a dead node fail before its clients turn to another one. The clients retry, so these do not count.
-    return this.#judged(carried === null ? null : this.#recoveryMs(id), 0, isProven);
+    await harm.end(id);
+    const back = await this.#patiently(() => this.#isOver(id, 'heal') && this.#isWhole(), signal);
+    if (!othersPay || !(await this.#watchTransfers(signal))) return STALLED;
+    return this.#judged(paused === null || back === null ? null : this.#recoveryMs(id, 'heal'), 0, isProven);
   }
 
-  async #sumUp(signal: AbortSignal): Promise<Outcome> {
-    const { cluster, bank } = this.#modules;
-    const up = cluster.nodes.filter(({ state }) => state === 'running');
-    if (up.length === 0) return { state: 'inconclusive', tookMs: null, detail: { type: 'no-nodes' } };
-    const startedAt = performance.now();
-    const count = bank.acknowledged;
-    let detail: StepDetail | null = null;
-    const tookMs = await this.#patiently(async () => {
-      const audit = await bank.audit(up, count);
-      detail = { type: 'audited', transfers: audit.acknowledged, nodes: up.length };
-      return audit.wrong === 0 && audit.nodes.every(({ sum }) => sum === audit.issued);
-    }, signal);
+  /** The cut stays in force for the next step. */
+  async #split(signal: AbortSignal): Promise<Outcome> {
+    const { harm, layout } = this.#modules;
+    const { id } = await harm.begin({ kind: 'partition', groups: layout.sides, lung: 'both' });
+    const noticed = await this.#patiently(
+      () => this.#reports().every(({ frozen }) => frozen.length > 0),
+      signal,
+    );
+    if (!(await this.#watchTransfers(signal))) return STALLED;
+    if (noticed === null) return FAILED;
     return {
-      state: tookMs === null ? 'fail' : 'pass',
-      tookMs: tookMs === null ? null : performance.now() - startedAt,
-      detail,
+      state: (await this.#isProven(id, signal)) ? 'pass' : 'inconclusive',
+      tookMs: null,
+      detail: null,
     };
   }
 
+  async #spendTwice(signal: AbortSignal): Promise<Outcome> {
+    const { payers, harm, view } = this.#modules;
+    await this.#patiently(() => !payers.isCheating, signal);
+    payers.spendTwice();
+    if ((await this.#patiently(() => view().twice?.isOver === true, signal)) === null) return FAILED;
+    const settled = view().twice?.attempts.filter(({ outcome }) => outcome === 'settled') ?? [];
+    if (settled.length !== 1 || settled[0]?.receipt?.isValid !== true) return FAILED;
+    const isCut = harm.active.some(({ deed }) => deed.kind === 'partition');
+    return { state: isCut ? 'pass' : 'inconclusive', tookMs: null, detail: null };
+  }
+
   async #healAll(signal: AbortSignal): Promise<Outcome> {
-    const { harm, cluster } = this.#modules;
-    const killed = harm.active.map(({ id }) => id);
+    const { harm } = this.#modules;
+    const faults = harm.active.map(({ id }) => id);
     await harm.endAll();
     const back = await this.#patiently(
-      () =>
-        cluster.nodes.every(({ state }) => state === 'running') &&
-        killed.every((id) => this.#isOver(id, 'heal')) &&
-        this.#allBreathe('P2P') &&
-        this.#isOneState(),
+      () => faults.every((id) => this.#isOver(id, 'heal')) && this.#isWhole(),
       signal,
     );
-    if (back === null) return { state: 'fail', tookMs: null, detail: null };
-    const [first] = killed;
-    const audited = await this.#sumUp(signal);
-    return { ...audited, tookMs: first === undefined ? back : this.#recoveryMs(first, 'heal') };
+    if (back === null) return FAILED;
+    const [first] = faults;
+    return {
+      state: 'pass',
+      tookMs: first === undefined ? back : this.#recoveryMs(first, 'heal'),
+      detail: null,
+    };
+  }
+
+  async #audit(): Promise<Outcome> {
+    const { verdict, compared, replay } = await this.#modules.audit(this.#pace.budgetMs ?? BUDGET_MS);
+    if (verdict === 'inconclusive' && replay.exitCode !== 0) throw new Error(replay.output);
+    // All faults are healed, so the sites must agree and nothing may stay pending.
+    if (verdict === 'fail' || compared === null) return VIOLATED;
+    return { state: 'pass', tookMs: null, detail: { type: 'audited', transfers: compared.settled } };
   }
 
   #judged(tookMs: number | null, failedRequests: number, proven: boolean): Outcome {
@@ -212,15 +247,27 @@ export class Tour {
   /**
    * A large cluster makes fewer transfers within the budget than the pace asks for. Then one more is enough.
    *
-   * @returns whether transfers are still acknowledged
+   * @returns whether each of these sites still settles payments
    */
-  async #watchTransfers(signal: AbortSignal): Promise<boolean> {
-    const { bank } = this.#modules;
+  async #watchTransfers(signal: AbortSignal, sites = this.#sites): Promise<boolean> {
+    const { payers } = this.#modules;
     const seeMore = async (count: number): Promise<boolean> => {
-      const goal = bank.acknowledged + count;
-      return (await this.#patiently(() => bank.acknowledged >= goal, signal)) !== null;
+      const goals = sites.map((site) => ({ site, goal: payers.settledAt(site) + count }));
+      const isReached = (): boolean => goals.every(({ site, goal }) => payers.settledAt(site) >= goal);
+      return (await this.#patiently(isReached, signal)) !== null;
     };
     return (await seeMore(this.#pace.transfers)) || seeMore(1);
+  }
+
+  #reports(): readonly SiteView[] {
+    return this.#modules.view().books?.sites ?? [];
+  }
+
+  #isWhole(): boolean {
+    const isServing = this.#reports().every(
+      ({ status, frozen }) => status === 'serving' && frozen.length === 0,
+    );
+    return isServing && this.#allBreathe('P2P') && this.#isOneState();
   }
 
   #failed(): number {

@@ -479,6 +479,7 @@ export const ENGLISH = {
   'room.no-spread': 'The writes did not get from {first} to {last} in time; try again.',
   'room.no-conflict': 'There is no conflict to settle.',
   'room.unacknowledged': '{node} did not acknowledge the write.',
+  'room.still-spending': 'A payment of the last try is still pending.',
   'room.touring': 'The tour is under way.',
 
   // the ledger
@@ -512,6 +513,7 @@ export const ENGLISH = {
   'ledger.gap': 'the site settled nothing for {ms} ms of a cut',
   'ledger.pending': '{id} has no outcome in the end',
   'ledger.whole-refused': '{id} spends a whole balance while all sites are connected, and is {outcome}',
+  'ledger.wrongly-rejected': '{id} was rejected, although its site had the money',
   'ledger.stopped': 'the site ends as {status}',
   'ledger.no-cut': 'no cut separated the sites for long enough, without another fault',
   'ledger.unfinished': 'the last questions were not asked at every site',

@@ -470,6 +470,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'room.no-spread': 'As escritas não chegaram de {first} a {last} a tempo; tente de novo.',
   'room.no-conflict': 'Não há conflito a resolver.',
   'room.unacknowledged': '{node} não confirmou a escrita.',
+  'room.still-spending': 'Um pagamento da última tentativa ainda está pendente.',
   'room.touring': 'O roteiro já está em andamento.',
 
   // the ledger
@@ -504,6 +505,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'ledger.gap': 'o site não liquidou nada durante {ms} ms de um corte',
   'ledger.pending': '{id} não tem resultado no fim',
   'ledger.whole-refused': '{id} gasta um saldo inteiro com todos os sites conectados, e o resultado é {outcome}',
+  'ledger.wrongly-rejected': '{id} foi rejeitada, embora o seu site tivesse o dinheiro',
   'ledger.stopped': 'o site termina como {status}',
   'ledger.no-cut': 'nenhum corte separou os sites por tempo suficiente, sem outra falha',
   'ledger.unfinished': 'as últimas perguntas não foram feitas a todos os sites',
