@@ -113,6 +113,7 @@ async function tell(en: Page, pt: Page, phone: Page): Promise<void> {
   await moreWrites(en, 120);
   await both('steady');
   await picture(phone, 'phone');
+  await phone.close();
 
   await en.locator('.deeds').getByRole('button', { name: 'P2P' }).click();
   await en.locator('[data-mode="HTTP"]').nth(4).waitFor(BUDGET);

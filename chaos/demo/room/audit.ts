@@ -58,7 +58,10 @@ export async function auditLedger(
   let replay: Audit['replay'];
   let compared: Audit['compared'] = null;
   try {
-    const exported = await ledger.export(ledger.processes[0]?.site ?? '');
+    // An export gives up on a node that is down or slow. Any site has all chains.
+    const exportAt = (index: number): Promise<string> =>
+      ledger.export(ledger.processes.at(index)?.site ?? '');
+    const exported = await exportAt(0).catch(() => exportAt(-1));
     replay = await ledger.run(['audit', '-'], exported);
     if (snapshot !== null && replay.exitCode === 0) compared = compare(snapshot, exported, payers.tally);
   } catch (error) {

@@ -42,7 +42,11 @@ export async function openRoom(site: RoomSite, signal: AbortSignal): Promise<voi
   );
   const died = ({ node, said }: Death): void => tell(words.broken(`${node}: ${said}`));
   const ledger = await Ledger.start({ cluster, sites: layout.sites, issued: ISSUED, signal, died });
-  await serve(site, { cluster, ledger, layout }, signal).finally(() => ledger.close());
+  try {
+    await serve(site, { cluster, ledger, layout }, signal);
+  } finally {
+    await ledger.close();
+  }
 }
 
 async function serve(site: RoomSite, modules: RoomModules, signal: AbortSignal): Promise<void> {
