@@ -18,6 +18,7 @@ const DAMAGED_PREFIX = `${FILE_NAME}.damaged-`;
 const EXIT_DAMAGED = 65;
 /** How LMDB ends on a damaged page. Any other end, such as a kill for lack of memory, says nothing about the file. */
 const CRASHES = new Set(['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE']);
+const OUT_OF_MEMORY = /out of memory|bad_alloc|allocation failed/i;
 /** The child prints `opened` first, because LMDB can also crash when it lacks a permission or disk space. */
 const READ_ALL = `
   const [, lmdb, path] = process.argv;
@@ -26,7 +27,9 @@ const READ_ALL = `
   try {
     let entries = 0;
     for (const key of db.getKeys()) if (Number.isSafeInteger(key) && db.getBinary(key) !== undefined) entries += 1;
-    process.exit(entries === db.getStats().entryCount ? 0 : ${EXIT_DAMAGED});
+    if (entries !== db.getStats().entryCount) process.exit(${EXIT_DAMAGED});
+    require('node:fs').writeSync(1, ' whole');
+    process.exit(0);
   } catch (error) {
     console.error(error.message);
     process.exit(error.code > 0 ? 1 : ${EXIT_DAMAGED});
@@ -76,7 +79,8 @@ export function hasSetAside(dir: string): boolean {
 
 /**
  * LMDB uses the meta page with the greater transaction number. After a flipped bit in that number, it would silently go
- * back by one acknowledged write. Even transactions write the first page, and odd ones the second.
+ * back by one acknowledged write. Even transactions write the first page, and odd ones the second. Only a flip that
+ * lowers the newer number by exactly two goes unnoticed.
  */
 function faultOfMetaPages(file: string): string | null {
   const first = readMetaPage(file, 0);
@@ -105,10 +109,11 @@ function faultOfPages(dir: string): Promise<string | null> {
   const lmdb = createRequire(import.meta.url).resolve('lmdb');
   return new Promise((resolve, reject) => {
     execFile(process.execPath, ['-e', READ_ALL, lmdb, dir], { env: {} }, (error, stdout, stderr) => {
-      if (error === null) return resolve(null);
+      if (error === null || stdout === 'opened whole') return resolve(null);
       const said =
         /^\w*Error.*/m.exec(stderr)?.[0] ?? (stderr.trim() || error.signal) ?? 'entries are missing';
-      if (stdout === 'opened' && (error.code === EXIT_DAMAGED || CRASHES.has(error.signal ?? '')))
+      const isDamage = error.code === EXIT_DAMAGED || CRASHES.has(error.signal ?? '');
+      if (stdout === 'opened' && isDamage && !OUT_OF_MEMORY.test(stderr))
         return resolve(`LMDB cannot read it (${said.slice(0, 200)})`);
       const detail = `${join(dir, FILE_NAME)} cannot be checked: ${said.slice(0, 200)}`;
       reject(new StorageFailedError({ code: 'UNKNOWN', detail }));
