@@ -27,7 +27,7 @@ const OPTIONS = {
   rounds: whole('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
   duration: new Option(
     '--duration <time>',
-    'how long the scenario random injects faults (default: 60s)',
+    'how long random or ledger-random injects faults (default: 60s)',
   ).argParser(durationOf),
   from: new Option('--from <image>', 'the image that rolling-upgrade starts with'),
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),

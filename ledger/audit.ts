@@ -18,7 +18,7 @@ export interface Audit {
   readonly entries: number;
   readonly settled: number;
   readonly rejected: number;
-  /** the first of each site, and each receipt that the export contradicts; empty: the export is sound */
+  /** forks, entries at which a chain breaks the rules, and receipts that the export contradicts; empty: it is sound */
   readonly violations: readonly Violation[];
 }
 
@@ -35,38 +35,47 @@ export function audit(
   const chains = Map.groupBy(slots, ({ site }) => site);
   for (const [site, unordered] of chains) {
     const bySequence = Map.groupBy(unordered, ({ sequence }) => sequence);
+    const entriesAt = (sequence: number): readonly Entry[] =>
+      (bySequence.get(sequence) ?? []).flatMap(({ values }) =>
+        values.flatMap((value) => keys.openEntry(value, site, sequence) ?? []),
+      );
     for (let sequence = 1; sequence <= bySequence.size; sequence += 1) {
-      const values = bySequence.get(sequence)?.flatMap((slot) => slot.values) ?? [];
-      const entry = onlyEntry(values.map((value) => keys.openEntry(value, site, sequence)));
-      if ('kind' in entry) {
-        flaws.push({ ...entry, site, sequence });
+      const rivals = entriesAt(sequence);
+      const [entry] = rivals;
+      const isFork = rivals.some(({ hash }) => hash !== entry?.hash);
+      if (entry === undefined) {
+        const detail = bySequence.has(sequence)
+          ? 'it lacks the signature of its site'
+          : 'it is missing, but later entries exist';
+        flaws.push({ site, sequence, kind: 'invalid', detail });
         break;
       }
-      replica.confirm(entry);
+      if (isFork)
+        flaws.push({
+          site,
+          sequence,
+          kind: 'fork',
+          detail: 'the site has signed different entries with this number',
+        });
+      // As at a site, the replay goes on with the rival that a successor names.
+      const named = isFork
+        ? new Set(entriesAt(sequence + 1).map(({ previous }) => previous))
+        : new Set([entry.hash]);
+      const final = named.size === 1 ? rivals.find(({ hash }) => named.has(hash)) : undefined;
+      if (final === undefined) break;
+      replica.confirm(final);
     }
   }
   const applied = replica.advance();
   const outcomes = applied.flatMap(({ decisions }) => decisions.map(({ outcome }) => outcome));
   const settled = outcomes.filter((outcome) => outcome === 'settled').length;
   // A chain may wait only because the chain that it answers has ended at a violation.
-  const broken = [
-    ...replica.violations.values(),
-    ...flaws.filter(({ site }) => !replica.violations.has(site)),
-  ];
+  const broken = [...replica.violations.values(), ...flaws].toSorted((a, b) => a.sequence - b.sequence);
   const violations = [
     ...(broken.length > 0 ? broken : replica.waiting.values()),
     ...receipts.flatMap((one) => contradiction(books, one)),
   ];
   return { books, entries: applied.length, settled, rejected: outcomes.length - settled, violations };
-}
-
-function onlyEntry(opened: readonly (Entry | null)[]): Entry | Pick<Violation, 'kind' | 'detail'> {
-  const [entry, ...rivals] = opened.filter((one) => one !== null);
-  if (opened.length === 0) return { kind: 'invalid', detail: 'it is missing, although later entries exist' };
-  if (entry === undefined)
-    return { kind: 'invalid', detail: 'it is no entry with the signature of its site' };
-  if (rivals.every(({ hash }) => hash === entry.hash)) return entry;
-  return { kind: 'fork', detail: 'the site has signed different entries with this number' };
 }
 
 function contradiction(

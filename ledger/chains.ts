@@ -76,9 +76,10 @@ export class Chains {
     const slots: Entry[][] = [];
     for await (const found of this.#any.list({ prefix, start: keyOf(this.#keys, site, from) })) {
       if (found.key === prefix + HEARTBEAT) return { type: 'read', site, slots, heartbeat: found.version };
-      const sequence = from + slots.length;
+      const sequence = sequenceOf(found.key, prefix);
+      if (sequence === null) continue;
       // Keys arrive at a node in any order. The next read fills the gap.
-      if (found.key !== keyOf(this.#keys, site, sequence)) break;
+      if (sequence !== from + slots.length) break;
       slots.push(valuesOf(found).flatMap((value) => this.#keys.openEntry(value, site, sequence) ?? []));
       if (slots.length === SLOTS_PER_READ) return { type: 'read', site, slots };
     }
@@ -94,14 +95,35 @@ export class Chains {
   async *export(site: string): AsyncGenerator<{ site: string; sequence: number; values: readonly Json[] }> {
     const prefix = prefixOf(this.#keys, site);
     for await (const found of this.#any.list({ prefix, end: prefix + HEARTBEAT })) {
-      const sequence = Number(found.key.slice(prefix.length));
-      if (found.key === keyOf(this.#keys, site, sequence)) yield { site, sequence, values: valuesOf(found) };
+      const sequence = sequenceOf(found.key, prefix);
+      if (sequence !== null) yield { site, sequence, values: valuesOf(found) };
     }
   }
 }
 
+/** Two URLs may lead to one node. Only the witnesses that answer now can be compared. */
+export async function areDistinctNodes({ witnesses, token }: ChainsOptions): Promise<boolean> {
+  const idOf = async (url: string): Promise<unknown> => {
+    const init = {
+      headers: token === undefined ? {} : { Authorization: `Bearer ${token}` },
+      signal: AbortSignal.timeout(CLIENT.tryMs),
+    };
+    const answer = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init);
+    return Reflect.get(Object(await answer.json()), 'peer_id') ?? url;
+  };
+  return (
+    new Set(await Promise.all(witnesses.map((url) => idOf(url).catch(() => url)))).size === witnesses.length
+  );
+}
+
 function valuesOf(found: { readonly value: Json; readonly siblings: readonly Sibling[] }): readonly Json[] {
   return [found.value, ...found.siblings.map(({ value }) => value)];
+}
+
+/** @returns null for a key that is no slot */
+function sequenceOf(key: string, prefix: string): number | null {
+  const digits = key.slice(prefix.length);
+  return digits.length === SEQUENCE_DIGITS && /^0*[1-9]\d*$/.test(digits) ? Number(digits) : null;
 }
 
 function prefixOf({ genesisHash }: Keys, site: string): string {

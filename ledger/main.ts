@@ -9,7 +9,7 @@ import winston from 'winston';
 import { z } from 'zod';
 import { ledgerApp } from './app.ts';
 import { audit, Slot } from './audit.ts';
-import { Chains, type ChainsOptions } from './chains.ts';
+import { areDistinctNodes, Chains, type ChainsOptions } from './chains.ts';
 import { Genesis, homeOf, type ReceiptBody } from './core/schema.ts';
 import { jsonIn, Keys } from './keys.ts';
 import { Service } from './service.ts';
@@ -98,8 +98,8 @@ async function serve(options: LatticeOptions & { site: string; host: string; por
   if (!genesis.sites.some(({ name }) => name === site)) throw new Error(`the genesis has no site ${site}`);
   const privateKey = createPrivateKey(readFileSync(join(dir, `${site}.key`)));
   if (!keys.isKeyOf(site, privateKey)) throw new Error(`${site}.key does not belong to this genesis`);
-  if (witness.length < 2 || new Set(witness.map((url) => new URL(url).href)).size < witness.length)
-    throw new Error('a site needs two or more different witnesses');
+  if (witness.length < 2 || !(await areDistinctNodes(latticeOf(options))))
+    throw new Error('a site needs two or more different nodes as its witnesses');
   const token = readFileSync(join(dir, 'token'), 'utf8').trim();
   if (token.length < 16) throw new Error('the token must have at least 16 characters');
 

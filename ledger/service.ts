@@ -30,8 +30,6 @@ const READ_EVERY_MS = 100;
 const HEARTBEAT_EVERY_MS = 1_000;
 /** An append usually takes 20 to 100 ms. */
 const PAUSED_AFTER_MS = 2_000;
-/** A round of reads that applies more entries than this is followed by the next one at once. */
-const BEHIND_ENTRIES = 20;
 
 export class Service {
   readonly site: Site;
@@ -107,12 +105,18 @@ export class Service {
     for (;;) {
       const before = applied();
       try {
-        for (const name of books.sites) {
+        let hasUnread = false;
+        for (const name of books.sites.filter((one) => !site.replica.violations.has(one))) {
           // A chain that waits for another one needs only its heartbeat, which lies behind all entries.
-          const from = site.replica.waiting.has(name) ? SEQUENCE_MAX : books.headOf(name).sequence + 1;
-          if (!site.replica.violations.has(name)) this.#step(await this.#modules.chains.read(name, from));
+          const isWaiting = site.replica.waiting.has(name);
+          const read = await this.#modules.chains.read(
+            name,
+            isWaiting ? SEQUENCE_MAX : books.headOf(name).sequence + 1,
+          );
+          this.#step(read);
+          hasUnread ||= isWaiting || read.heartbeat === undefined;
         }
-        if (applied() - before > BEHIND_ENTRIES) continue;
+        if (hasUnread && applied() > before) continue;
         this.#hasStarted = true;
       } catch (error) {
         this.#failed(error);

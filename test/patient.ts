@@ -42,6 +42,7 @@ export const PATIENT = [
   'sim/views.test.ts',
   'sim/zones.test.ts',
   'test/contract/storage.test.ts',
+  'test/ledger/sites.test.ts',
   'test/node/audit.test.ts',
   'test/node/backup-resume.test.ts',
   'test/node/backup.test.ts',

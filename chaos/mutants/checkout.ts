@@ -1,6 +1,6 @@
 /**
- * A changed copy of the sources of node and ledger, from which a cluster is built. The lab itself keeps running on the unchanged
- * code, so no checker shares the bug.
+ * A changed copy of the sources of node and ledger, from which a cluster is built. The lab itself keeps running on
+ * the unchanged code, so no checker shares the bug.
  */
 import { execFile } from 'node:child_process';
 import {

@@ -47,6 +47,11 @@ export class Replica {
     return this.#slots.has(slotOf(site, this.books.headOf(site).sequence + 1));
   }
 
+  /** After `advance`: whether the chain goes on, but cannot be followed. That is brief, unless its site lies. */
+  isStuck(site: string): boolean {
+    return this.waiting.has(site) || this.#slots.has(slotOf(site, this.books.headOf(site).sequence + 2));
+  }
+
   /** Applies all that can be applied. */
   advance(): readonly Applied[] {
     const applied: Applied[] = [];

@@ -6,7 +6,7 @@ import type { Books, Decision } from './books.ts';
 import { propose, type Waiting } from './proposal.ts';
 import { Replica, type Applied } from './replica.ts';
 import { homeOf } from './schema.ts';
-import type { Entry, EntryBody, Transfer } from './schema.ts';
+import type { Entry, EntryBody, Operation, Transfer } from './schema.ts';
 
 export type Input =
   /** a transfer in which `Books.problemOfTransfer` finds nothing */
@@ -26,8 +26,8 @@ export type Effect =
   | { readonly type: 'decided'; readonly decision: Decision };
 
 /**
- * A peer is unreachable after this many reads without a new heartbeat. Reads are counted instead of time, so a site
- * that was frozen, or could not read, does not blame its peers.
+ * A peer is unreachable after this many reads without a new heartbeat, or with a chain that cannot be followed. Reads
+ * are counted instead of time, so a site that was frozen, or could not read, does not blame its peers.
  */
 export const SILENT_READS_MAX = 30;
 /** Beyond these, a transfer is not kept. It stays pending, and its payer repeats it. Guesses. */
@@ -40,10 +40,13 @@ export class Site {
   readonly #waiting = new Map<string, Waiting>();
   /** undecided ids that are on their way to another site */
   readonly #forwarded = new Set<string>();
-  readonly #heartbeats = new Map<string, { readonly last: string; readonly silentReads: number }>();
+  readonly #heartbeats = new Map<
+    string,
+    { readonly last: string | undefined; readonly silentReads: number }
+  >();
   #isAppending = false;
-  /** our last entry has operations, and other sites wait for its successor */
-  #owesSuccessor = false;
+  /** The operations of our last entry. Other sites apply them only when it has a successor. */
+  #unconfirmed: readonly Operation[] = [];
   #contestedSequence = 0;
 
   constructor(name: string, books: Books) {
@@ -67,7 +70,10 @@ export class Site {
     const applied = input.type === 'submit' ? [] : this.replica.advance();
     for (const one of applied) this.#note(one);
     const decided = applied.flatMap(({ decisions }) => decisions);
-    return [...decided.map((decision): Effect => ({ type: 'decided', decision })), ...this.#append()];
+    return [
+      ...decided.map((decision): Effect => ({ type: 'decided', decision })),
+      ...this.#append(input.type === 'read'),
+    ];
   }
 
   #take(input: Input): void {
@@ -77,11 +83,15 @@ export class Site {
         return;
       case 'read': {
         const { site, slots, heartbeat } = input;
+        const isStuck = this.replica.isStuck(site);
         for (const rivals of slots) this.replica.offer(rivals);
-        if (heartbeat === undefined || site === this.name) return;
+        if (site === this.name) return;
         const before = this.#heartbeats.get(site);
-        const silentReads = before?.last === heartbeat ? before.silentReads + 1 : 0;
-        this.#heartbeats.set(site, { last: heartbeat, silentReads });
+        const isSilent = isStuck || (heartbeat !== undefined && heartbeat === before?.last);
+        this.#heartbeats.set(site, {
+          last: heartbeat,
+          silentReads: isSilent ? (before?.silentReads ?? 0) + 1 : 0,
+        });
         return;
       }
       case 'appended':
@@ -103,7 +113,7 @@ export class Site {
   }
 
   #note({ entry: { site, operations } }: Applied): void {
-    if (site === this.name) this.#owesSuccessor = operations.length > 0;
+    if (site === this.name) this.#unconfirmed = operations;
     for (const operation of operations) {
       if ('peer' in operation) continue;
       const { type, id } = operation;
@@ -117,15 +127,17 @@ export class Site {
     }
   }
 
-  #append(): readonly Effect[] {
+  /** @param isRead transfers get an empty successor only then, so that it does not delay the next payers */
+  #append(isRead: boolean): readonly Effect[] {
     const { name: site, replica } = this;
     const { books } = replica;
     if (this.#isAppending || this.isForked || replica.violations.has(site) || replica.waiting.has(site))
       return [];
     const reachable = books.sites.filter((peer) => peer !== site && this.isReachable(peer));
     const operations = [...propose({ books, site, reachable, waiting: this.#waiting.values() })];
+    const owesSuccessor = this.#unconfirmed.some(({ type }) => isRead || type !== 'transfer');
     // If the next slot is taken already, the append finds out whether its entry is final.
-    if (operations.length === 0 && !this.#owesSuccessor && !replica.hasMore(site)) return [];
+    if (operations.length === 0 && !owesSuccessor && !replica.hasMore(site)) return [];
     this.#isAppending = true;
     const { sequence, hash } = books.headOf(site);
     return [{ type: 'append', body: { site, sequence: sequence + 1, previous: hash, operations } }];

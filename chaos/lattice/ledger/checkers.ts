@@ -39,6 +39,8 @@ class Payments {
   readonly finalBalances = new Map<string, LineOf<'balances'>>();
   /** first answers that settled a transfer */
   readonly settled: Payment[] = [];
+  /** by site: when it first reported a fork */
+  readonly forkedAt = new Map<string, number>();
   readonly wholeBalances: Payment[] = [];
   readonly negative: Violation[] = [];
   readonly wrongSums: Violation[] = [];
@@ -53,12 +55,13 @@ class Payments {
     if (line.type === 'balances') this.#takeBalances(line);
   }
 
-  /** A site may stop at a fork only if one of its nodes has lost its disk. */
+  /** A site may stop at a fork only if one of its nodes has lost its disk, and it has had a second process. */
   isExcused(site: string): boolean {
     const witnesses = new Map(this.genesis?.witnesses).get(site) ?? [];
     const hasLost = ({ spec, nodes }: FaultWindow): boolean =>
       ['restore', 'wipe'].includes(spec.kind) && nodes.some((node) => witnesses.includes(node));
-    return this.finalBalances.get(site)?.status === 'forked' && this.faults.all.some(hasLost);
+    const hadOther = this.ledgerFaults.some((fault) => fault.site === site);
+    return this.finalBalances.get(site)?.status === 'forked' && hadOther && this.faults.all.some(hasLost);
   }
 
   #takePayment(payment: Payment): void {
@@ -94,6 +97,7 @@ class Payments {
 
   #takeBalances(line: LineOf<'balances'>): void {
     this.counts.reports += 1;
+    if (line.status === 'forked' && !this.forkedAt.has(line.site)) this.forkedAt.set(line.site, line.at);
     if (line.isFinal === true) this.finalBalances.set(line.site, line);
     for (const [account, balance, share] of line.accounts)
       if (Math.min(balance, share) < 0)
@@ -212,6 +216,7 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
   for (const payment of wholeBalances)
     if (payment.outcome !== 'settled')
       keep(violations, say('ledger.whole-refused', { id: payment.id, outcome: payment.outcome }), payment);
+  violations.push(...wrongRejections(payments));
   for (const [site, last] of finalBalances)
     if (last.status !== 'serving' && !payments.isExcused(site))
       keep(violations, say('ledger.stopped', { status: last.status }), last);
@@ -220,12 +225,14 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
   for (const cut of lonePartitions(payments)) {
     const { readersOf } = reachability.at((cut.completeAt + cut.liftingAt) / 2);
     const [[, [first = ''] = []] = [], [, [other = ''] = []] = []] = sites;
-    if (!readersOf(first).includes(other)) cuts += 1;
+    let judgedSites = 0;
     for (const [site, witnesses] of sites) {
       const isSplit = witnesses.some((a) =>
         witnesses.some((b) => cutsLink(cut, a, b, 'p2p') || cutsLink(cut, a, b, 'http')),
       );
-      if (isSplit || payments.isExcused(site)) continue;
+      const hasStopped = payments.isExcused(site) && (payments.forkedAt.get(site) ?? 0) < cut.liftingAt;
+      if (isSplit || hasStopped) continue;
+      judgedSites += 1;
       const own = settled.filter(
         (one) => one.site === site && one.sentAt >= cut.completeAt && one.at <= cut.liftingAt,
       );
@@ -234,6 +241,7 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
       gapMs = Math.max(gapMs, ms);
       if (ms > GAP_LIMIT_MS) keep(violations, say('ledger.gap', { ms }), { at: cut.completeAt, site });
     }
+    if (judgedSites === sites.length && !readersOf(first).includes(other)) cuts += 1;
   }
   return sometimes(
     judged(violations, say(hasFork ? 'ledger.went-on-forked' : 'ledger.went-on', { cuts, gapMs }), {
@@ -243,6 +251,23 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
     [cuts > 0, say('ledger.no-cut')],
     [finalBalances.size === sites.length && (hasFork || wholeBalances.length > 0), say('ledger.unfinished')],
   );
+}
+
+/** Rejections of a payer whose first share at any site covers all that it ever tried to pay. */
+function wrongRejections({ genesis, ids }: Payments): readonly Violation[] {
+  const violations: Violation[] = [];
+  const left = new Map(
+    genesis?.issued.map(([account, amount]) => [account, amount / genesis.witnesses.length]),
+  );
+  // Whole balances are spent after all other payments have their outcome.
+  const decided = [...ids.values()]
+    .flatMap((told) => told.decided ?? [])
+    .filter(({ purpose }) => purpose !== 'whole-balance');
+  for (const { from, amount } of decided) left.set(from, (left.get(from) ?? 0) - amount);
+  for (const payment of decided)
+    if (payment.outcome !== 'settled' && (left.get(payment.from) ?? 0) >= 0)
+      keep(violations, say('ledger.wrongly-rejected', { id: payment.id }), payment);
+  return violations;
 }
 
 /** The proven partitions that are long enough to judge, and have no other fault near them. */

@@ -1,6 +1,7 @@
 /**
  * The ledger's clients in a scenario. Rich accounts pay small amounts at every site. Poor accounts try to spend the
- * same money at all sites at once. Ids are repeated at any site, also with other content, and until they have an outcome.
+ * same money at all sites at once. Ids are repeated at any site, also with other content, and until they have an
+ * outcome.
  */
 import type { Payment } from '../../history/ledger-lines.ts';
 import { jsonOrText } from '../../kernel/json.ts';
@@ -77,6 +78,14 @@ export class Payers {
     await (kind === 'clone' ? struck.start() : struck.kill());
     await hold();
     await (kind === 'clone' ? this.#ledger.remove(struck) : struck.start());
+    // It cannot start while its nodes are down. The recovery waits for that.
+    const { time, signal } = this.#stage;
+    await poll(() => this.#processOf(site).report(), {
+      everyMs: 100,
+      budgetMs: ANSWER_WAIT_MS,
+      time,
+      signal,
+    });
     history.add({ type: 'ledger-fault', from, site, kind });
   }
 

@@ -1,0 +1,156 @@
+import { CheckerSet } from '../../checkers/checker.ts';
+import { split } from '../../faults/grudges.ts';
+import type { Payment } from '../../history/ledger-lines.ts';
+import { HistoryLine } from '../../history/line.ts';
+import { LEDGER_CHECKERS } from './checkers.ts';
+import { TWO_SITES } from './sites.ts';
+
+const NODES = ['node1', 'node2', 'node3', 'node4'];
+const SITES = ['north', 'south'];
+const CUT = { kind: 'partition', grudges: split(NODES, Object.values(TWO_SITES)), how: 'drop' } as const;
+
+const payment = (at: number, id: string, more: Partial<Payment> = {}): Payment => ({
+  type: 'payment',
+  at,
+  sentAt: at - 10,
+  site: id.split('.')[0] ?? '',
+  id,
+  from: 'ana',
+  to: 'bia',
+  amount: 10,
+  outcome: 'settled',
+  entry: at,
+  ...more,
+});
+const balances = (site: string, ana: number, more: object = {}): HistoryLine => ({
+  type: 'balances',
+  at: 30_000,
+  site,
+  status: 'serving',
+  accounts: [
+    ['ana', ana, 0],
+    ['bia', 100 - ana, 0],
+  ],
+  isFinal: true,
+  ...more,
+});
+
+/** Both sites pay in a cut from 1 s to 8 s. */
+const PAID = [
+  ...SITES.flatMap((site) => [payment(3_000, `${site}.1`), payment(6_000, `${site}.2`)]),
+  payment(9_000, 'north.3', { amount: 999, outcome: 'no-funds', entry: undefined }),
+  payment(10_000, 'north.4', { amount: 60, purpose: 'whole-balance' }),
+];
+
+function verdicts(paid: readonly Payment[], extra: readonly HistoryLine[] = [], ana = 0) {
+  const finals = SITES.flatMap((site) =>
+    paid.map((one) => ({ ...one, at: 20_000, site, purpose: 'final' as const })),
+  );
+  const phases = Object.entries({
+    begun: 1_000,
+    complete: 1_000,
+    lifting: 8_000,
+    lifted: 8_000,
+    gone: 8_000,
+  });
+  const lines = [
+    {
+      type: 'genesis',
+      at: 0,
+      issued: [
+        ['ana', 100],
+        ['bia', 0],
+      ],
+      witnesses: Object.entries(TWO_SITES),
+    },
+    ...phases.map(([phase, at]) => ({ type: 'fault', at, id: 0, phase, spec: CUT, nodes: [] })),
+    ...paid,
+    payment(11_000, 'north.1', { site: 'south', entry: 3_000 }),
+    payment(11_000, 'north.1', { amount: 11, outcome: 'id-reused' }),
+    ...finals,
+    ...SITES.map((site) => balances(site, ana)),
+    ...extra,
+  ];
+  const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);
+  for (const line of lines) checkers.take(HistoryLine.parse(line));
+  return checkers
+    .verdicts()
+    .flatMap(({ checker, verdict }) => (verdict === 'pass' ? [] : `${checker} ${verdict}`));
+}
+
+it('passes a sound history', () => {
+  expect(verdicts(PAID)).toEqual([]);
+});
+
+it('passes nothing without payments', () => {
+  expect(new CheckerSet(LEDGER_CHECKERS, NODES).verdicts().map(({ verdict }) => verdict)).toEqual(
+    Array(4).fill('unknown'),
+  );
+});
+
+it.each([
+  [
+    'a negative share',
+    'no-overdraft',
+    balances('north', 0, { isFinal: undefined, accounts: [['ana', 100, -1]] }),
+  ],
+  ['a second settlement of an id', 'one-outcome', payment(12_000, 'north.1')],
+  ['a rejection that is settled later', 'one-outcome', payment(12_000, 'north.3', { amount: 999 })],
+  [
+    'a refusal of the content that was settled',
+    'one-outcome',
+    payment(12_000, 'north.2', { outcome: 'id-reused' }),
+  ],
+  [
+    'money from nowhere',
+    'money-kept',
+    balances('north', 0, { isFinal: undefined, accounts: [['ana', 101, 0]] }),
+  ],
+  ['a balance that the transfers do not explain', 'money-kept', balances('south', 10)],
+  [
+    'a transfer that stays pending',
+    'payments-go-on',
+    payment(20_000, 'north.9', { outcome: 'pending', purpose: 'final' }),
+  ],
+  [
+    'a refused whole balance',
+    'payments-go-on',
+    payment(12_000, 'south.9', { outcome: 'no-funds', purpose: 'whole-balance' }),
+  ],
+  ['a fork without a lost disk', 'payments-go-on', balances('north', 0, { status: 'forked' })],
+])('finds %s', (_what, checker, line) => {
+  expect(verdicts(PAID, [line])).toEqual([`${checker} fail`]);
+});
+
+it('finds an overdraft that no report shows', () => {
+  const repaid = payment(15_000, 'south.8', { from: 'bia', to: 'ana' });
+  expect(verdicts([...PAID, payment(12_000, 'south.7'), repaid])).toEqual(['no-overdraft fail']);
+});
+
+it('finds a settled transfer that the sites have forgotten', () => {
+  expect(verdicts(PAID, [payment(12_000, 'south.8', { from: 'bia', to: 'ana' })])).toEqual([
+    'money-kept fail',
+  ]);
+});
+
+it('finds the rejection of a payer who had the money at that site', () => {
+  const issued = [
+    ['ana', 100],
+    ['bia', 0],
+    ['caio', 1_000],
+  ] as const;
+  const rejected = payment(12_000, 'south.8', { from: 'caio', outcome: 'no-funds' });
+  const genesis = { type: 'genesis', at: 0, issued, witnesses: Object.entries(TWO_SITES) } as const;
+  expect(verdicts(PAID, [genesis])).not.toContain('payments-go-on fail');
+  expect(verdicts(PAID, [genesis, rejected])).toContain('payments-go-on fail');
+});
+
+it('finds a side that stops paying in a cut', () => {
+  expect(
+    verdicts(
+      PAID.filter(({ id }) => id !== 'south.2'),
+      [],
+      10,
+    ),
+  ).toEqual(['payments-go-on fail']);
+});

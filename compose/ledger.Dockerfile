@@ -1,0 +1,13 @@
+# One site of the ledger (compose/ledger.yml). Node runs its TypeScript as it is.
+ARG BASE_IMAGE=node:24-bookworm-slim
+FROM ${BASE_IMAGE}
+WORKDIR /app
+COPY package.json package-lock.json .npmrc ./
+RUN --mount=type=cache,target=/root/.npm,sharing=locked \
+    npm ci --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund
+COPY client client
+COPY ledger ledger
+# A new volume takes the owner of the directory it is mounted on.
+RUN install -d -o 1000 -g 1000 -m 0750 /ledger
+USER 1000:1000
+ENTRYPOINT ["node", "ledger/main.ts"]
