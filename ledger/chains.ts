@@ -34,9 +34,13 @@ export class Chains {
   readonly #witnesses: readonly LatticeClient[];
   /** asks any of them */
   readonly #any: LatticeClient;
+  /** the same with the client's usual time limits */
+  readonly #patient: LatticeClient;
 
   constructor(keys: Keys, { witnesses, token }: ChainsOptions) {
-    const options = { ...CLIENT, ...(token !== undefined && { token }) };
+    const access = token === undefined ? {} : { token };
+    const options = { ...CLIENT, ...access };
+    this.#patient = new LatticeClient({ ...access, endpoints: witnesses });
     this.#keys = keys;
     this.#witnesses = witnesses.map((endpoints) => new LatticeClient({ ...options, endpoints }));
     this.#any = new LatticeClient({ ...options, endpoints: witnesses });
@@ -94,7 +98,7 @@ export class Chains {
   /** Every slot of a chain with all its values, unchecked. @throws LatticeError */
   async *export(site: string): AsyncGenerator<{ site: string; sequence: number; values: readonly Json[] }> {
     const prefix = prefixOf(this.#keys, site);
-    for await (const found of this.#any.list({ prefix, end: prefix + HEARTBEAT })) {
+    for await (const found of this.#patient.list({ prefix, end: prefix + HEARTBEAT })) {
       const sequence = sequenceOf(found.key, prefix);
       if (sequence !== null) yield { site, sequence, values: valuesOf(found) };
     }

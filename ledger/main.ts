@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { program } from 'commander';
 import winston from 'winston';
 import { z } from 'zod';
@@ -23,6 +24,9 @@ interface LatticeOptions {
   readonly witness: readonly string[];
   readonly latticeTokenFile?: string;
 }
+
+// A synchronous read of a pipe can fail with EAGAIN.
+const standardInput = process.argv.includes('-') ? await text(process.stdin) : '';
 
 program
   .name('npm run ledger --')
@@ -74,16 +78,16 @@ function init({ dir, sites, accounts }: { dir: string; sites: string[]; accounts
   const pairs = sites.map((name) => ({ name, ...generateKeyPairSync('ed25519') }));
   const genesis = Genesis.parse({
     sites: pairs.map(({ name, publicKey }) => ({ name, public_key: publicKey.export({ format: 'jwk' }).x })),
-    accounts: accounts.map((text) => {
-      const [, name, centavos] = /^(.*)=(\d+)$/.exec(text) ?? [];
-      if (name === undefined) throw new Error(`${text} must be NAME=CENTAVOS`);
+    accounts: accounts.map((given) => {
+      const [, name, centavos] = /^(.*)=(\d+)$/.exec(given) ?? [];
+      if (name === undefined) throw new Error(`${given} must be NAME=CENTAVOS`);
       const [each, rest] = [Math.floor(Number(centavos) / sites.length), Number(centavos) % sites.length];
       return { name, shares: sites.map((_, i) => each + (i < rest ? 1 : 0)) };
     }),
   });
   mkdirSync(dir, { recursive: true });
-  const write = (name: string, text: string | Buffer, mode: number): void =>
-    writeFileSync(join(dir, name), text, { mode, flush: true });
+  const write = (name: string, content: string | Buffer, mode: number): void =>
+    writeFileSync(join(dir, name), content, { mode, flush: true });
   for (const { name, privateKey } of pairs)
     write(`${name}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
   write('token', `${randomBytes(24).toString('base64url')}\n`, 0o600);
@@ -183,5 +187,5 @@ function genesisIn(dir: string): Genesis {
 }
 
 function textOf(file: string): string {
-  return readFileSync(file === '-' ? 0 : file, 'utf8');
+  return file === '-' ? standardInput : readFileSync(file, 'utf8');
 }

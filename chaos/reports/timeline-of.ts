@@ -90,6 +90,10 @@ export class TimelineOf {
       case 'limit':
         this.#marks.push({ at: line.at, label: say('mark.timed-out', { what: line.what }), node: '' });
         return;
+      case 'genesis':
+      case 'payment':
+      case 'balances':
+      case 'ledger-fault':
       case 'run':
       case 'readback':
       case 'usage':

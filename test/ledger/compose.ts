@@ -36,7 +36,7 @@ const compose = (...words: readonly string[]): string =>
 // The hook of the test removes the project.
 process.on('SIGINT', () => undefined);
 
-it('pays a whole balance at one site, and gives the same outcome at the other after a restart', async (t) => {
+await it('pays a whole balance at one site, and gives the same outcome at the other after a restart', async (t) => {
   t.after(() => compose('down', '--volumes', '--timeout', '1'));
   compose('up', '--detach', '--build', '--scale', 'node=5');
   const token = compose('exec', '-T', 'north', 'cat', '/ledger/token').trim();

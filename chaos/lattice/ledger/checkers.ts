@@ -223,8 +223,8 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
 
   let [cuts, gapMs] = [0, 0];
   for (const cut of lonePartitions(payments)) {
-    const { readersOf } = reachability.at((cut.completeAt + cut.liftingAt) / 2);
-    const [[, [first = ''] = []] = [], [, [other = ''] = []] = []] = sites;
+    const situation = reachability.at((cut.completeAt + cut.liftingAt) / 2);
+    const [first = '', other = ''] = sites.map(([, nodes]) => nodes[0]);
     let judgedSites = 0;
     for (const [site, witnesses] of sites) {
       const isSplit = witnesses.some((a) =>
@@ -241,7 +241,7 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
       gapMs = Math.max(gapMs, ms);
       if (ms > GAP_LIMIT_MS) keep(violations, say('ledger.gap', { ms }), { at: cut.completeAt, site });
     }
-    if (judgedSites === sites.length && !readersOf(first).includes(other)) cuts += 1;
+    if (judgedSites === sites.length && !situation.readersOf(first).includes(other)) cuts += 1;
   }
   return sometimes(
     judged(violations, say(hasFork ? 'ledger.went-on-forked' : 'ledger.went-on', { cuts, gapMs }), {
