@@ -82,6 +82,9 @@ describe('a chain', () => {
     const receipt = { signer: 'north', transfer: { id, from, to, amount }, sequence: 2, entry };
     expect(audit(genesis, honest, [receipt]).violations).toEqual([]);
     expect(audit(genesis, other, [receipt]).violations).toMatchObject([{ kind: 'fork', sequence: 2 }]);
+    expect(audit(genesis, other, [{ ...receipt, signer: 'south' }]).violations).toMatchObject([
+      { kind: 'invalid' },
+    ]);
   });
 });
 

@@ -87,7 +87,9 @@ function contradiction(
     return [];
   const site = homeOf(transfer.id);
   const claim = `${signer} signed a receipt for ${transfer.id}`;
+  // Another site's signature proves nothing against this chain.
+  const kind = signer === site ? 'fork' : 'invalid';
   return books.headOf(site).sequence < sequence
     ? [{ site, sequence, kind: 'invalid', detail: `${claim}, but the replay ends before this entry` }]
-    : [{ site, sequence, kind: 'fork', detail: `${claim}, but this entry does not settle it` }];
+    : [{ site, sequence, kind, detail: `${claim}, but this entry does not settle it` }];
 }

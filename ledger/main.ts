@@ -59,10 +59,10 @@ command('audit', 'replays an export, and names the first entry of each site that
 command('receipt', 'checks the signature of a receipt')
   .argument('<file>', 'a receipt, or the answer that has it; - for standard input')
   .action((file: string, { dir }: { dir: string }) => {
-    const { transfer, sequence, signer } = receiptIn(file, new Keys(genesisIn(dir)));
+    const { transfer, sequence, entry, signer } = receiptIn(file, new Keys(genesisIn(dir)));
     const { id, from, to, amount } = transfer;
     console.log(`valid: ${id} paid ${amount} centavos from ${from} to ${to}`);
-    console.log(`entry ${sequence} of ${homeOf(id)}; signed by ${signer}`);
+    console.log(`entry ${sequence} of ${homeOf(id)}, hash ${entry}; signed by ${signer}`);
   });
 
 await program.parseAsync().catch((error: unknown) => {
@@ -159,9 +159,10 @@ function printAudit(file: string, receiptFiles: readonly string[], { dir }: { di
       return slot ?? [];
     });
   if (slots.length === 0) throw new Error('the export is empty');
-  const { entries, settled, rejected, violations } = audit(genesis, slots, receipts);
+  const { books, entries, settled, rejected, violations } = audit(genesis, slots, receipts);
   for (const { site, sequence, kind, detail } of violations)
     console.log(`${kind}: entry ${sequence} of ${site}: ${detail}`);
+  for (const site of books.sites) console.log(`${site}: replayed up to entry ${books.headOf(site).sequence}`);
   const verdict = violations.length === 0 ? 'sound' : 'NOT SOUND';
   console.log(
     `${verdict}: replayed ${entries} entries with ${settled} settled and ${rejected} rejected transfers`,
@@ -174,7 +175,9 @@ function receiptIn(file: string, keys: Keys): ReceiptBody {
   const json = jsonIn(textOf(file));
   const receipt = keys.openReceipt(z.object({ receipt: z.unknown() }).safeParse(json).data?.receipt ?? json);
   if (receipt !== null) return receipt;
-  console.log(`invalid: ${file} is no receipt that a site of this ledger has signed`);
+  console.log(
+    `invalid: ${file} has no receipt that a site of this ledger has signed; only settled transfers have one`,
+  );
   process.exit(EXIT.violation);
 }
 
@@ -183,7 +186,10 @@ function latticeOf({ witness, latticeTokenFile: file }: LatticeOptions): ChainsO
 }
 
 function genesisIn(dir: string): Genesis {
-  return Genesis.parse(jsonIn(textOf(join(dir, 'genesis.json'))));
+  const file = join(dir, 'genesis.json');
+  const { data, error } = Genesis.safeParse(jsonIn(textOf(file)));
+  if (error !== undefined) throw new Error(`${file} is no genesis: ${z.prettifyError(error)}`);
+  return data;
 }
 
 function textOf(file: string): string {

@@ -39,6 +39,8 @@ export class Service {
   readonly #decisions = new EventEmitter().setMaxListeners(0);
   #hasStarted = false;
   #appendingSince = Infinity;
+  /** the first read that has failed since the last good one */
+  #unreadSince = Infinity;
   /** the last error of the lattice since the last append */
   #trouble: string | null = null;
   #logged = '';
@@ -53,7 +55,7 @@ export class Service {
     if (this.site.replica.violations.has(this.site.name)) return 'faulty';
     if (this.site.isForked) return 'forked';
     if (!this.#hasStarted) return 'starting';
-    const isLate = performance.now() - this.#appendingSince > PAUSED_AFTER_MS;
+    const isLate = performance.now() - Math.min(this.#appendingSince, this.#unreadSince) > PAUSED_AFTER_MS;
     return isLate || this.site.replica.waiting.has(this.site.name) ? 'paused' : 'serving';
   }
 
@@ -116,9 +118,11 @@ export class Service {
           this.#step(read);
           hasUnread ||= isWaiting || read.heartbeat === undefined;
         }
+        this.#unreadSince = Infinity;
         if (hasUnread && applied() > before) continue;
         this.#hasStarted = true;
       } catch (error) {
+        this.#unreadSince = Math.min(this.#unreadSince, performance.now());
         this.#failed(error);
       }
       this.#logChanges();

@@ -150,7 +150,7 @@ export const PORTUGUESE: PageWords = {
     receipt: 'Comprovante',
     valid: 'válido, conferido sem a rede',
     invalid: 'INVÁLIDO',
-    refill: (payer) => `Depois, ${payer} recebe novo saldo.`,
+    refill: (payer) => `Depois, ${payer} recebe um novo saldo, que a tabela mostra.`,
     tally: (tally, { count, money }) =>
       `Menor saldo ou cota: ${tally.lowest === null ? '–' : money(tally.lowest)}. ` +
       `Gastos duplos: ${count(tally.spentTwice)}. Ids com dois resultados: ${count(tally.twoOutcomes)}. ` +

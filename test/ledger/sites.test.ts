@@ -110,6 +110,14 @@ it('pauses a site while one of its nodes is down, and shows its share as frozen'
   await until(async () => (await north.report())?.status === 'serving');
 }, 120_000);
 
+it('pauses an idle site that reaches none of its nodes', async () => {
+  const nodes = cluster.nodes.slice(2);
+  await Promise.all(nodes.map((node) => node.kill()));
+  await until(async () => (await south.report())?.status === 'paused');
+  await Promise.all(nodes.map((node) => node.start()));
+  await until(async () => (await south.report())?.status === 'serving');
+}, 120_000);
+
 it('stops a site whose next slot holds something else, and says so', async () => {
   const lattice = new LatticeClient({ endpoints: cluster.nodes[2]?.url ?? '' });
   const keys = [];
