@@ -142,7 +142,7 @@ export const ENGLISH: PageWords = {
     receipt: 'Receipt',
     valid: 'valid, checked without the network',
     invalid: 'INVALID',
-    refill: (payer) => `Afterwards ${payer} is paid new money, which the table shows.`,
+    refill: (payer) => `${payer} then gets new money for the next try, as the table shows.`,
     tally: (tally, { count, money }) =>
       `Lowest balance or share: ${tally.lowest === null ? '–' : money(tally.lowest)}. ` +
       `Spent twice: ${count(tally.spentTwice)}. Ids with two outcomes: ${count(tally.twoOutcomes)}. ` +
