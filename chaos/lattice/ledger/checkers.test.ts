@@ -127,6 +127,12 @@ it('finds an overdraft that no report shows', () => {
   expect(verdicts([...PAID, payment(12_000, 'south.7'), repaid])).toEqual(['no-overdraft fail']);
 });
 
+it('sees no overdraft where a credit without an answer may have covered it', () => {
+  const credit = payment(11_500, 'south.8', { from: 'bia', to: 'ana', outcome: 'pending' });
+  expect(verdicts(PAID, [credit, payment(12_000, 'south.7')])).not.toContain('no-overdraft fail');
+  expect(verdicts(PAID, [payment(12_000, 'south.7')])).toContain('no-overdraft fail');
+});
+
 it('finds a settled transfer that the sites have forgotten', () => {
   expect(verdicts(PAID, [payment(12_000, 'south.8', { from: 'bia', to: 'ana' })])).toEqual([
     'money-kept fail',

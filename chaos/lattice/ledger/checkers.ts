@@ -22,7 +22,8 @@ const VIOLATIONS_KEPT = 1_000;
 interface Told {
   /** when it was first sent, with any content */
   readonly sentAt: number;
-  readonly contents: Set<string>;
+  /** by its content: one request */
+  readonly contents: Map<string, Payment>;
   /** the first answer with an outcome */
   decided?: Payment;
   /** the contents that were refused, because the id had another one */
@@ -68,12 +69,12 @@ class Payments {
     const { id, sentAt, site, outcome, purpose } = payment;
     const told: Told = this.ids.get(id) ?? {
       sentAt,
-      contents: new Set(),
+      contents: new Map(),
       refused: new Map(),
       finals: new Map(),
     };
     this.ids.set(id, { ...told, sentAt: Math.min(sentAt, told.sentAt) });
-    told.contents.add(contentOf(payment));
+    told.contents.set(contentOf(payment), payment);
     if (purpose === 'whole-balance') this.wholeBalances.push(payment);
     if (purpose === 'final') told.finals.set(site, [...(told.finals.get(site) ?? []), payment]);
     if (outcome === 'id-reused') {
@@ -138,6 +139,10 @@ function noOverdraft({ genesis, ids, settled, negative, counts }: Payments): Fin
     { at: ids.get(payment.id)?.sentAt ?? 0, account: payment.to, by: payment.amount, payment },
     { at: payment.at, account: payment.from, by: -payment.amount, payment },
   ]);
+  // A run may end before a payer learns the outcome. That transfer may have been settled too.
+  for (const { sentAt, contents, decided } of ids.values())
+    for (const payment of decided === undefined ? contents.values() : [])
+      changes.push({ at: sentAt, account: payment.to, by: payment.amount, payment });
   for (const { account, by, payment } of changes.toSorted((a, b) => a.at - b.at || b.by - a.by)) {
     const amount = (balances.get(account) ?? 0) + by;
     balances.set(account, amount);
