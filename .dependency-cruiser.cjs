@@ -1,4 +1,4 @@
-/** The arrows of docs/ARCHITECTURE.md: who may import whom. Run by `npm run check:arrows`. */
+/** The arrows of docs/explanation/architecture.md: who may import whom. Run by `npm run check:arrows`. */
 const TESTS = '\\.test\\.ts$';
 const folder = (name) => `^node/${name}/`;
 /** The layers of the lab, from the ground up: each imports only what stands before it. */

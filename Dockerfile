@@ -64,7 +64,7 @@ RUN export NODE_COMPILE_CACHE=/tmp/compiled AETHEL_STATE_DIR=/tmp/state; \
     kill "$!" && wait "$!" && chmod -R a+rX /tmp/compiled && test -n "$(ls /tmp/compiled)"
 
 FROM bare AS node
-# docs/CONTRIBUTING.md, "Releases", shows how to set these.
+# docs/how-to/contribute.md, "Releases", shows how to set these.
 ARG AETHEL_REVISION=unknown
 ARG AETHEL_VERSION=dev
 ARG BASE_IMAGE

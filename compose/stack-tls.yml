@@ -1,4 +1,4 @@
-# TLS for the API of compose/stack.yml (docs/SITES.md):
+# TLS for the API of compose/stack.yml (docs/how-to/swarm.md):
 #
 #   docker stack deploy -c compose/stack.yml -c compose/stack-tls.yml aethel
 #

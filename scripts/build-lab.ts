@@ -92,9 +92,9 @@ async function buildApi(): Promise<void> {
 
 /** Links to other files of the repository become plain text. */
 function writeDocuments(): void {
-  for (const source of ['chaos/README.md', 'docs/TARGETS.md']) {
+  for (const source of ['chaos/README.md', 'docs/reference/targets.md']) {
     const text = readFileSync(path.join(ROOT, source), 'utf8')
-      .replaceAll('](../docs/TARGETS.md', '](TARGETS.md')
+      .replaceAll('](../docs/reference/targets.md', '](TARGETS.md')
       .replaceAll(/\[([^\]]+)\]\((?!#|https:|TARGETS\.md)[^)]+\)/g, '$1');
     writeFileSync(path.join(directory, path.basename(source)), text);
   }

@@ -1,4 +1,4 @@
-/** What a sceptical reader broke, each in its smallest world. docs/FINDINGS.md has the list. */
+/** What a sceptical reader broke, each in its smallest world. docs/explanation/findings.md has the list. */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { Host } from './host.ts';
 import { allIn, haveEqualRoots, startHosts } from './cluster.ts';

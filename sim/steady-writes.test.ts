@@ -63,7 +63,7 @@ itInFull(
     writeAll(null);
     expect(a.core.state.tombstoneCount).toBe(0);
     for (const { exchanges } of hosts) exchanges.lineBytesPerMs = 125;
-    // Sessions with a second member would overload the link (docs/FINDINGS.md).
+    // Sessions with a second member would overload the link (docs/explanation/findings.md).
     b.kill();
     c.kill();
     c.restore(backup);

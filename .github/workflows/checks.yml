@@ -1,4 +1,4 @@
-# The checks and tests of docs/CONTRIBUTING.md, and the README's first commands on each operating system.
+# The checks and tests of docs/how-to/contribute.md, and the README's first commands on each operating system.
 name: checks
 
 on:

@@ -1,4 +1,4 @@
-# Every night: compose/stack.yml on a Swarm of three engines (docs/SITES.md, "What is tested").
+# Every night: compose/stack.yml on a Swarm of three engines (docs/how-to/swarm.md, "What is tested").
 name: swarm
 
 on:

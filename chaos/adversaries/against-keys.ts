@@ -2,7 +2,7 @@
 import type { Adversary } from './adversary.ts';
 import { demandCheap, Harm, LIARS, restart, STATE, type Arena } from './arena.ts';
 
-/** docs/SECURITY.md, "Bounds" */
+/** docs/explanation/threat-model.md, "Bounds" */
 const SIBLINGS_MAX = 20;
 const SAME_DOT_MAX = 8;
 /** A liar spreads 2,000 records in a second. */

@@ -48,7 +48,7 @@ describe('the registry of faults', () => {
     expect([...KINDS.keys()].filter((kind) => sayKnown(`fault.${kind}`) === null)).toEqual([]);
   });
 
-  it('is the table of docs/CHAOS.md', () => {
-    expect(readFileSync('docs/CHAOS.md', 'utf8')).toContain(faultTable());
+  it('is the table of docs/explanation/lab.md', () => {
+    expect(readFileSync('docs/explanation/lab.md', 'utf8')).toContain(faultTable());
   });
 });

@@ -1,4 +1,4 @@
-/** The table of faults in docs/CHAOS.md. `npm run docs` writes it there; a test checks that it is up to date. */
+/** The table of faults in docs/explanation/lab.md. `npm run docs` writes it there; a test checks that it is up to date. */
 import { english } from '../kernel/messages/message.ts';
 import { KINDS } from './registry.ts';
 

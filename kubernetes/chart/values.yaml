@@ -1,4 +1,4 @@
-# docs/KUBERNETES.md explains the chart. values.schema.json refuses unknown names and wrong values.
+# docs/how-to/kubernetes.md explains the chart. values.schema.json refuses unknown names and wrong values.
 
 # At least 3. A node that reaches no member is not ready, so with two nodes a restart of one would take both away.
 replicas: 3

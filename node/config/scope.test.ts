@@ -20,7 +20,7 @@ it('every other topic and name derives another key', () => {
   expect(new Set(keys).size).toBe(scopes.length);
 });
 
-it('the derivation follows docs/PROTOCOL.md', () => {
+it('the derivation follows docs/reference/protocol.md', () => {
   const info = 'aethel/cluster-scope/v1\nmy/topic\nblue';
   const right = Buffer.from(hkdfSync('sha256', KEY, '', info, 32));
   expect(Buffer.from(scopedKeyOf(KEY, { topic: 'my/topic', name: 'blue' }))).toEqual(right);

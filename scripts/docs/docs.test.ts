@@ -42,7 +42,7 @@ describe('the checks of the documents', () => {
 
   it('find lines above 120 characters, but not tables and URLs', () => {
     const wide = 'x'.repeat(121);
-    const files = { 'a.ts': `short\n${wide}`, 'b.md': `| ${wide} |\nhttps://${wide}`, 'docs/HTTP.md': wide };
+    const files = { 'a.ts': `short\n${wide}`, 'b.md': `| ${wide} |\nhttps://${wide}`, 'docs/reference/http.md': wide };
     expect(wideLines(Object.keys(files), reader(files))).toEqual(['a.ts:2: above 120 characters']);
   });
 });

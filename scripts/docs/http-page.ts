@@ -1,4 +1,4 @@
-/** docs/HTTP.md: the OpenAPI document of the node as a page for people. */
+/** docs/reference/http.md: the OpenAPI document of the node as a page for people. */
 import { inlinedDocument } from '../../node/http/openapi/document.ts';
 import { anchorOf } from './links.ts';
 import { describe, rowsOf, type Schema } from './schema-rows.ts';

@@ -1,13 +1,13 @@
 /**
  * `npm run check:docs`: checks that the documents match the code.
  *
- *   - docs/HTTP.md is what the OpenAPI document says;
+ *   - docs/reference/http.md is what the OpenAPI document says;
  *   - relative links in Markdown lead to a file and a heading that exist, and so do names of source files;
- *   - the map in docs/ARCHITECTURE.md names every folder, and no other;
+ *   - the map in docs/explanation/architecture.md names every folder, and no other;
  *   - log messages that OPERATIONS quotes are in the node's source;
  *   - no line of prose or code is above 120 characters.
  *
- * `npm run docs` first writes docs/HTTP.md and the table of faults in docs/CHAOS.md.
+ * `npm run docs` first writes docs/reference/http.md and the table of faults in docs/explanation/lab.md.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -21,11 +21,11 @@ import { unknownQuotes } from './quotes.ts';
 import { wideLines } from './widths.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const HTTP_PAGE = 'docs/HTTP.md';
-const CHAOS_PAGE = 'docs/CHAOS.md';
+const HTTP_PAGE = 'docs/reference/http.md';
+const CHAOS_PAGE = 'docs/explanation/lab.md';
 const FAULT_TABLE = /^\| fault \|.*(\n\|.*)*/m;
-const MAP = 'docs/ARCHITECTURE.md';
-const QUOTING = ['docs/OPERATIONS.md', 'docs/OPERATIONS.pt-BR.md'];
+const MAP = 'docs/explanation/architecture.md';
+const QUOTING = ['docs/OPERATIONS.md'];
 const EXIT_FAILED = 1;
 
 const files = projectFiles();

@@ -1,4 +1,4 @@
-/** JSON Schemas as rows of a table, for docs/HTTP.md. */
+/** JSON Schemas as rows of a table, for docs/reference/http.md. */
 export interface Schema {
   readonly type?: string | readonly string[];
   readonly description?: string;

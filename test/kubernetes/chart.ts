@@ -11,7 +11,7 @@ const fileAt = (relative: string): string => fileURLToPath(new URL(relative, imp
 export const CHART = fileAt('../../kubernetes/chart');
 export const MANIFESTS = fileAt('../../kubernetes/aethel.yaml');
 export const EVERY_OPTION = `--values=${fileAt('every-option.yaml')}`;
-const HEADER = '# Rendered from chart/ by `npm run test:kubernetes -- --write`. See docs/KUBERNETES.md.\n';
+const HEADER = '# Rendered from chart/ by `npm run test:kubernetes -- --write`. See docs/how-to/kubernetes.md.\n';
 
 const WRONG_VALUES = [
   'replicas=2',

@@ -149,7 +149,7 @@ const isPossible =
 
 const TINYPROXY = `Port 3128\nListen ${GATE.fromBranch}\nConnectPort 443\nTimeout 30\n`;
 
-/** As docs/SITES.md recommends: one server for each node, and nothing but the members' route. */
+/** As docs/how-to/swarm.md recommends: one server for each node, and nothing but the members' route. */
 const NGINX = `daemon off; master_process off; pid nginx.pid; events {}
 http {
   access_log off;

@@ -1,5 +1,5 @@
 /**
- * What a stranger tries on a real node. The numbers are those of the adversarial review (docs/FINDINGS.md).
+ * What a stranger tries on a real node. The numbers are those of the adversarial review (docs/explanation/findings.md).
  */
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';

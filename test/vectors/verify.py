@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A second implementation of docs/PROTOCOL.md, as far as somebody needs it who trusts nobody: it reads records, seals,
+"""A second implementation of docs/reference/protocol.md, as far as somebody needs it who trusts nobody: it reads records, seals,
 commits, groups of messages and proofs, and checks them against the vectors beside it.
 
 Needs Python 3.9 and `cryptography` (Debian: python3-cryptography). Prints what it checked. Exits 1 at the first vector

@@ -2,7 +2,7 @@
  * P8: a root means something. The checker computes each node's final root from its live records, tombstones included.
  * The node must sign that root, report it everywhere, and list exactly those records.
  *
- * The hashes follow docs/PROTOCOL.md and use none of the node's code, which would hide its own bugs.
+ * The hashes follow docs/reference/protocol.md and use none of the node's code, which would hide its own bugs.
  */
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';

@@ -1,6 +1,6 @@
 /**
  * The first message of each protocol between members, under a key of the caller's choice. Written from
- * docs/PROTOCOL.md, so that the intruder shares no code, and no bug, with the node.
+ * docs/reference/protocol.md, so that the intruder shares no code, and no bug, with the node.
  */
 import { createCipheriv, hash, hkdfSync, randomBytes } from 'node:crypto';
 import sodium from 'sodium-native';

@@ -1,6 +1,6 @@
 /**
  * OpenAPI 3.1 of the contract, made from the calls (calls.ts) and from the schemas that the routes check with.
- * docs/HTTP.md is generated from it, so every description must make sense on its own.
+ * docs/reference/http.md is generated from it, so every description must make sense on its own.
  *
  * @see https://spec.openapis.org/oas/v3.1.0
  */
@@ -48,7 +48,7 @@ export function openApiDocument(): Readonly<Record<string, unknown>> {
   };
 }
 
-/** For docs/HTTP.md: each reference is replaced by its schema. */
+/** For docs/reference/http.md: each reference is replaced by its schema. */
 export function inlinedDocument(): unknown {
   const named = components();
   const inlined = (value: unknown): unknown =>

@@ -20,7 +20,7 @@ export const StateResponse = z.object({
     .string()
     .optional()
     .describe(
-      'The same and the end of this node’s log, as a signed note (https://c2sp.org/signed-note). docs/PROTOCOL.md ' +
+      'The same and the end of this node’s log, as a signed note (https://c2sp.org/signed-note). docs/reference/protocol.md ' +
         'describes its lines; `scripts/verify-proof.ts` checks it. Present with `note=1`.',
     ),
 });
@@ -82,7 +82,7 @@ const ProofResponse = z.object({
       entries: z.array(z.object({ path: hex32, ids: z.array(hex32) })),
     })
     .describe(
-      'Hashes from the root down to the bucket where the key is, or would be. docs/PROTOCOL.md tells how to ' +
+      'Hashes from the root down to the bucket where the key is, or would be. docs/reference/protocol.md tells how to ' +
         'check them.',
     ),
 });

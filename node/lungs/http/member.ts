@@ -44,7 +44,7 @@ export function acceptedOf({ own, accepted }: MemberKeys): readonly MemberKey[] 
   return accepted === null ? [own] : [own, accepted];
 }
 
-/** HKDF-SHA256 without a salt (docs/PROTOCOL.md). */
+/** HKDF-SHA256 without a salt (docs/reference/protocol.md). */
 export function memberKeyOf(clusterKey: Uint8Array): MemberKey {
   return { psk: new Uint8Array(hkdfSync('sha256', clusterKey, new Uint8Array(0), 'aethel/http-psk/v2', 32)) };
 }

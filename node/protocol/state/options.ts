@@ -1,6 +1,6 @@
 /**
  * All options of the state module. Numbers that all nodes must agree on belong to a format, and stand beside it
- * (docs/PROTOCOL.md). So do the sizes of the data structures in memory/.
+ * (docs/reference/protocol.md). So do the sizes of the data structures in memory/.
  */
 
 // ── replica.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
