@@ -1,40 +1,38 @@
 /**
  * `npm run check:docs`: checks that the documents match the code.
  *
- *   - docs/reference/http.md is what the OpenAPI document says;
+ *   - the generated pages are current;
  *   - relative links in Markdown lead to a file and a heading that exist, and so do names of source files;
  *   - the map in docs/explanation/architecture.md names every folder, and no other;
  *   - log messages that OPERATIONS quotes are in the node's source;
  *   - no line of prose or code is above 120 characters.
  *
- * `npm run docs` first writes docs/reference/http.md and the table of faults in docs/explanation/lab.md.
+ * `npm run docs` first writes the generated pages.
  */
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { faultTable } from '../../chaos/faults/table.ts';
-import { httpPage } from './http-page.ts';
 import { deadLinks, goneFiles } from './links.ts';
 import { mapProblems } from './map.ts';
+import { GENERATED_PAGES } from './pages.ts';
 import { unknownQuotes } from './quotes.ts';
 import { wideLines } from './widths.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const HTTP_PAGE = 'docs/reference/http.md';
-const CHAOS_PAGE = 'docs/explanation/lab.md';
-const FAULT_TABLE = /^\| fault \|.*(\n\|.*)*/m;
 const MAP = 'docs/explanation/architecture.md';
 const QUOTING = ['docs/OPERATIONS.md'];
 const EXIT_FAILED = 1;
 
-const files = projectFiles();
-if (process.argv.includes('--write')) {
-  writeFileSync(path.join(ROOT, HTTP_PAGE), httpPage());
-  writeFileSync(path.join(ROOT, CHAOS_PAGE), read(CHAOS_PAGE).replace(FAULT_TABLE, faultTable));
+const stale: string[] = [];
+for (const [page, generate] of Object.entries(GENERATED_PAGES)) {
+  const text = await generate();
+  if (process.argv.includes('--write')) writeFileSync(path.join(ROOT, page), text);
+  if (read(page) !== text) stale.push(`${page} is not current: run npm run docs`);
 }
+const files = projectFiles();
 const problems = [
-  ...(read(HTTP_PAGE) === httpPage() ? [] : [`${HTTP_PAGE} is not current: run npm run docs`]),
+  ...stale,
   ...deadLinks(files, read),
   ...goneFiles(files, read),
   ...mapProblems(read(MAP), files).map((problem) => `${MAP}: ${problem}`),
