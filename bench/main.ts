@@ -9,6 +9,7 @@ import { cluster } from './cluster/suite.ts';
 import { compare } from './compare/suite.ts';
 import { failover } from './failover/suite.ts';
 import { ledger } from './ledger/suite.ts';
+import { plotRatios } from './plot.ts';
 import { describeMachine, renderTable, verdictOf } from './report.ts';
 import { withSandbox } from './sandbox.ts';
 import { scale } from './scale/suite.ts';
@@ -25,6 +26,7 @@ Exit: 0 measured, 1 a threshold is missed (with --gate), 3 wrong usage or the ru
 interface CommonOptions {
   readonly gate?: true;
   readonly json?: string;
+  readonly plot?: string;
 }
 
 program
@@ -46,6 +48,7 @@ function register<Options>(suite: Suite<Options>): void {
   command
     .option('--gate', 'exit with 1 if a threshold is missed')
     .option('--json <file>', 'also write the table to this file')
+    .option('--plot <file>', 'also draw the ratios as an SVG file')
     // Exit explicitly: connections to removed containers may still be open.
     .action(async (options: Options & CommonOptions) => endProcess(await run(suite, options)));
 }
@@ -59,6 +62,7 @@ async function run<Options>(suite: Suite<Options>, options: Options & CommonOpti
   try {
     const rows = await withSandbox(signal, (sandbox) => suite.run(options, { sandbox, signal, progress }));
     console.log(`\n${renderTable(rows)}\n\n${verdictOf(suite.name, rows)}`);
+    if (options.plot !== undefined) writeFileSync(options.plot, plotRatios(rows));
     if (options.json !== undefined)
       writeFileSync(
         options.json,
