@@ -1,4 +1,4 @@
-/** The arrows of docs/explanation/architecture.md: who may import whom. Run by `npm run check:arrows`. */
+/** The arrows of docs/explanation/architecture.md: who may import whom. Run by `npm run check -- arrows`. */
 const TESTS = '\\.test\\.ts$';
 const folder = (name) => `^node/${name}/`;
 /** The layers of the lab, from the ground up: each imports only what stands before it. */
@@ -191,7 +191,7 @@ module.exports = {
     parser: 'swc',
     tsPreCompilationDeps: true,
     // The parser cannot read `await using`, and no rule concerns these tests.
-    exclude: '^test/(.*\\.docker|package/endings|support/lab/lab-death)\\.ts$',
+    exclude: '^test/(.*\\.system|package/endings|support/lab/lab-death)\\.ts$',
     doNotFollow: { path: 'node_modules' },
     enhancedResolveOptions: { extensions: ['.ts', '.js', '.json'] },
   },

@@ -6,7 +6,7 @@
 # data"). Compose names the project after this directory. Two checkouts whose directories have the same name need -p or
 # COMPOSE_PROJECT_NAME.
 #
-#   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:24, see compose/airgapped.yml)
+#   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:24, see scripts/bootstrap/airgapped.yml)
 #   AETHEL_TAG          tag of aethel/node (dev)
 #   AETHEL_PORTS        ports on 127.0.0.1, at least one per replica (8000-8019)
 #   AETHEL_API_TOKEN    the bearer token that clients need for writes; default: a random one, which this prints:

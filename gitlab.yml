@@ -15,7 +15,7 @@
     - git -C "$lab" checkout --quiet FETCH_HEAD
     # The lab reaches containers on 127.0.0.1, so the service docker:dind does not do. Where no engine answers, this
     # starts one inside the job, which needs a privileged runner.
-    - '"$lab/scripts/docker-engine.sh"'
+    - '"$lab/scripts/bootstrap/docker-engine.sh"'
     - npm ci --prefix "$lab"
   script:
     - |

@@ -51,7 +51,7 @@ export async function diagnose(say: (line: string) => void, signal: AbortSignal)
   report(
     'compose',
     compose !== null,
-    compose ?? `the plugin docker-compose is missing${inCheckout(': scripts/docker-engine.sh')}`,
+    compose ?? `the plugin docker-compose is missing${inCheckout(': scripts/bootstrap/docker-engine.sh')}`,
   );
   if (!IS_PACKAGED) {
     const isThere = (await inspectImage(engine, NODE_IMAGE)) !== null;

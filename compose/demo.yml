@@ -2,8 +2,8 @@
 #
 #   docker compose -f docker-compose.yml -f compose/demo.yml up --build --scale node=5      then http://127.0.0.1:7000
 #
-# Without a registry: run scripts/base-image.sh, set AETHEL_BASE_IMAGE=aethel/base:24, and add
-# -f compose/airgapped.yml.
+# Without a registry: run scripts/bootstrap/base-image.sh, set AETHEL_BASE_IMAGE=aethel/base:24, and add
+# -f scripts/bootstrap/airgapped.yml.
 #
 # The control service holds the Docker engine's socket, which is as good as root on this machine. It kills and freezes
 # the nodes' containers and puts a side container with NET_ADMIN beside each. Use it for demonstrations on your own

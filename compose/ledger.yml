@@ -7,7 +7,7 @@
 #   docker compose -f docker-compose.yml -f compose/ledger.yml exec north cat /ledger/token
 #
 # Both sites share one volume with both keys. Sites that do not trust each other keep their keys apart.
-# Without a registry: run scripts/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
+# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
 x-ledger: &ledger
   image: aethel/ledger:${AETHEL_TAG:-dev}
   pull_policy: never

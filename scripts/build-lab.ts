@@ -1,5 +1,5 @@
 /**
- * `npm run build:lab [-- DIRECTORY]`: the chaos lab as the npm package aethel-chaos, for use in other projects. It
+ * `npx node scripts/build-lab.ts [DIRECTORY]`: the chaos lab as the npm package aethel-chaos, for use in other projects. It
  * has the API and the commands for targets and packs, but not the node or its libraries for networking and storage.
  */
 import { execFileSync } from 'node:child_process';

@@ -1,5 +1,5 @@
 /**
- * `npm run check:traces`: replays the seeds of trace-hashes.json and compares their trace hashes. A change that claims
+ * `npm run check -- traces`: replays the seeds of trace-hashes.json and compares their trace hashes. A change that claims
  * to leave behaviour alone must leave all of them equal. After an intended change of behaviour, update them with
  * --write and say so in the commit. Exits 1 when a hash differs or a recorded run fails, 3 on a wrong argument.
  */
@@ -21,12 +21,14 @@ const USAGE = 3;
 
 function main(args: readonly string[]): number {
   if (args.includes('--help')) {
-    console.log('Usage: npm run check:traces -- [--write]   compares (or writes anew) sim/trace-hashes.json');
+    console.log(
+      'Usage: npx node sim/trace-hashes.ts [--write]   compares (or writes anew) sim/trace-hashes.json',
+    );
     return 0;
   }
   const unknown = args.find((arg) => arg !== '--write');
   if (unknown !== undefined) {
-    console.error(`check:traces: ${unknown} is not an option; see --help`);
+    console.error(`trace-hashes: ${unknown} is not an option; see --help`);
     return USAGE;
   }
   const recorded: readonly Trace[] = JSON.parse(readFileSync(FILE, 'utf8'));

@@ -34,7 +34,7 @@ jobs:
       - run: npm run check
       - run: npm run demo -- --once
       - run: npm run test:full
-      - run: sudo env "PATH=$PATH" npm run test:first-start -- installed
+      - run: sudo env "PATH=$PATH" npm run test:system -- first-start -t installed
 
   desktop:
     runs-on: ${{ matrix.os }}

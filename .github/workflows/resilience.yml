@@ -178,4 +178,4 @@ jobs:
       - *checkout
       - *node
       - *install
-      - run: npm run --silent test:ci-steps
+      - run: npm run test:system -- ci/steps

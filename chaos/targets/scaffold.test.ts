@@ -1,4 +1,4 @@
-/** What `new` drafts without a start. test/targets/new.docker.ts tests what it observes. */
+/** What `new` drafts without a start. test/targets/new.system.ts tests what it observes. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';

@@ -1,6 +1,6 @@
 /*
  * The ledger as a Promela model: two sites, one payer, two transfer ids. One site runs twice, as a process and its
- * clone, and one of its witnesses may lose its disk. `npm run test:model` searches every interleaving.
+ * clone, and one of its witnesses may lose its disk. `npm run test:system -- ledger/model` searches every interleaving.
  *
  * The model allows more than the code does, which keeps it small and is sound for safety:
  *   - Any id that a process has not seen decided may wait there, sent by a payer or forwarded. A process that lacks

@@ -1,5 +1,5 @@
 /**
- * `npm run check:docs`: checks that the documents match the code.
+ * `npm run check -- docs`: checks that the documents match the code.
  *
  *   - the generated pages are current;
  *   - relative links in Markdown lead to a file and a heading that exist, and so do names of source files;

@@ -1,4 +1,4 @@
-/** `npm run check:workflows`: actionlint reads GitHub's workflows, and ShellCheck the scripts in them. */
+/** `npm run test:system -- ci/lint`: actionlint reads GitHub's workflows, and ShellCheck the scripts in them. */
 import { spawnSync } from 'node:child_process';
 import { condaFile, hasMicromamba } from '../support/conda.ts';
 

@@ -67,7 +67,7 @@ async function github(runner: Runner): Promise<void> {
   const [action, output] = ['/action', '/tmp/output'];
   // A hosted runner has fetched the action, and has the docker command.
   await runner.must(`git clone --quiet --shared ${REPOSITORY} ${action}; cd ${action}
-    git checkout --quiet ${runner.commit}; scripts/docker-engine.sh`);
+    git checkout --quiet ${runner.commit}; scripts/bootstrap/docker-engine.sh`);
   await runner.must(
     `cd ${filled(install['working-directory'], { 'github.action_path': action })}\n${install.run}`,
   );

@@ -1,4 +1,4 @@
-/** `npm run test:ledger`: compose/ledger.yml settles payments, and keeps them over `down` and `up`. */
+/** `npm run test:system -- ledger/compose`: compose/ledger.yml settles payments, and keeps them over `down` and `up`. */
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import path from 'node:path';

@@ -1,4 +1,4 @@
-/** A user's tests that end badly. ./package.docker.ts runs one at a time in its project, and looks at what is left. */
+/** A user's tests that end badly. ./package.system.ts runs one at a time in its project, and looks at what is left. */
 import { writeFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { Lab } from 'aethel-chaos';

@@ -16,7 +16,7 @@ export interface Replica {
   readonly status: StatusResponse;
 }
 
-const FILES = ['docker-compose.yml', 'compose/airgapped.yml'];
+const FILES = ['docker-compose.yml', 'scripts/bootstrap/airgapped.yml'];
 const PORTS = 8;
 const ANSWER_BUDGET_MS = 90_000;
 const LOOK_EVERY_MS = 200;

@@ -36,7 +36,10 @@ const NODES_MIN = 2;
 export async function adoptComposeCluster(options: ComposeClusterOptions): Promise<ContainerSite> {
   const engine = await connectEngine();
   if ((await inspectImage(engine, FAULTS_IMAGE)) === null)
-    throw new BackendUnavailableError(`the image ${FAULTS_IMAGE} is missing`, 'run scripts/base-image.sh');
+    throw new BackendUnavailableError(
+      `the image ${FAULTS_IMAGE} is missing`,
+      'run scripts/bootstrap/base-image.sh',
+    );
   let { project } = options;
   let before = 0;
   const found = await poll(

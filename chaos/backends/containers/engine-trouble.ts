@@ -150,7 +150,7 @@ function socketsOf(env: Env): readonly string[] {
 
 function installation(): string {
   return !IS_PACKAGED && existsSync('/etc/debian_version')
-    ? 'run scripts/docker-engine.sh (needs root)'
+    ? 'run scripts/bootstrap/docker-engine.sh (needs root)'
     : 'start Docker';
 }
 

@@ -4,7 +4,7 @@
 # of the disk helper. The lab builds it again when this file changes.
 #
 #   with a registry     cd chaos/backends/containers && docker build -t aethel/faults:1 -f faults.Dockerfile .
-#   without one         scripts/base-image.sh (the same build, on the base image it made)
+#   without one         scripts/bootstrap/base-image.sh (the same build, on the base image it made)
 ARG BASE=debian:bookworm-slim
 FROM ${BASE}
 USER root

@@ -132,7 +132,7 @@ export async function ensureFaultsImage(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const file = fileURLToPath(new URL('faults.Dockerfile', import.meta.url));
-  // scripts/base-image.sh sets the same label.
+  // scripts/bootstrap/base-image.sh sets the same label.
   const source = createHash('sha256').update(readFileSync(file)).digest('hex');
   const present = await inspectImage(engine, FAULTS_IMAGE);
   if (present !== null && (present.labels[SOURCE_LABEL] === source || 'AETHEL_FAULTS_IMAGE' in process.env))
@@ -144,7 +144,7 @@ export async function ensureFaultsImage(
   await dockerBuild([...from, ...names, '--file', file, path.dirname(file)], signal);
 }
 
-/** The base image for a machine without a registry: AETHEL_BASE_IMAGE, or that of scripts/base-image.sh. */
+/** The base image for a machine without a registry: AETHEL_BASE_IMAGE, or that of scripts/bootstrap/base-image.sh. */
 export async function localBaseImage(engine: ContainerRuntimeClient): Promise<string | null> {
   return (
     process.env['AETHEL_BASE_IMAGE'] ??
@@ -221,6 +221,6 @@ async function dockerBuild(args: readonly string[], signal: AbortSignal | undefi
   if (code === 0) return;
   throw new BackendUnavailableError(
     `docker build failed\n${lines.join('\n')}\nthe image cannot be built`,
-    `where no registry can be reached, ${IS_PACKAGED ? 'set AETHEL_BASE_IMAGE' : 'run scripts/base-image.sh first'}`,
+    `where no registry can be reached, ${IS_PACKAGED ? 'set AETHEL_BASE_IMAGE' : 'run scripts/bootstrap/base-image.sh first'}`,
   );
 }

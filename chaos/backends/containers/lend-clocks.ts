@@ -25,5 +25,8 @@ export async function lendClocks(
     volume,
   });
   if (code !== 0)
-    throw new BackendUnavailableError(`${FAULTS_IMAGE} has no libfaketime`, 'run scripts/base-image.sh');
+    throw new BackendUnavailableError(
+      `${FAULTS_IMAGE} has no libfaketime`,
+      'run scripts/bootstrap/base-image.sh',
+    );
 }

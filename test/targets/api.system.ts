@@ -1,4 +1,4 @@
-/** Part of `npm run test:targets`: the API on the lattice, as a user writes it. */
+/** Part of `npm run test:system -- targets`: the API on the lattice, as a user writes it. */
 import { Lab, lattice } from 'aethel-chaos';
 import 'aethel-chaos/jest';
 

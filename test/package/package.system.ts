@@ -1,4 +1,4 @@
-/** `npm run test:package`: the package aethel-chaos as its users get it. Needs a Docker engine and npm's registry. */
+/** `npm run test:system -- package`: the package aethel-chaos as its users get it. Needs a Docker engine and npm's registry. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { poll } from '../../chaos/kernel/poll.ts';

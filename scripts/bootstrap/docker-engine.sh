@@ -139,7 +139,7 @@ add_donor() {
   # Only these two files mix Debian releases. The pin is written first, so that no other apt process on this machine
   # ever sees the source without it.
   cat >"$APT_PIN" <<TEXT
-# Written by scripts/docker-engine.sh: of $DONOR, these four packages and nothing else.
+# Written by scripts/bootstrap/docker-engine.sh: of $DONOR, these four packages and nothing else.
 Package: *
 Pin: release o=Debian, n=$DONOR
 Pin-Priority: -1
@@ -149,7 +149,7 @@ Pin: release o=Debian, n=$DONOR
 Pin-Priority: 990
 TEXT
   cat >"$APT_SOURCE" <<TEXT
-# Written by scripts/docker-engine.sh; see $APT_PIN for what may come from here.
+# Written by scripts/bootstrap/docker-engine.sh; see $APT_PIN for what may come from here.
 Types: deb
 URIs: $mirror
 Suites: $DONOR

@@ -16,7 +16,7 @@ readonly KEYRING=/usr/share/keyrings/debian-archive-keyring.gpg
 readonly BASE_LABEL=aethel.base.version FAULTS_LABEL=aethel.faults.version
 
 SCRIPT=$(readlink -f "${BASH_SOURCE[0]}")
-REPO=$(dirname "$(dirname "$SCRIPT")")
+REPO=$(readlink -f "$(dirname "$SCRIPT")/../..")
 FAULTS_DOCKERFILE=$REPO/chaos/backends/containers/faults.Dockerfile
 
 TAG=aethel/base:24
@@ -107,7 +107,7 @@ check_machine() {
   esac
   [ "$(id -u)" -eq 0 ] || die "$EXIT_UNSUITABLE" "needs root (debootstrap): sudo $0"
   if ! { have node && have npm; }; then die "$EXIT_UNSUITABLE" 'needs node and npm to fetch the pinned Node binary'; fi
-  if ! engine_answers; then die "$EXIT_UNSUITABLE" 'no Docker engine answers; run scripts/docker-engine.sh first'; fi
+  if ! engine_answers; then die "$EXIT_UNSUITABLE" 'no Docker engine answers; run scripts/bootstrap/docker-engine.sh first'; fi
   [ -r "$CA_BUNDLE" ] ||
     die "$EXIT_UNSUITABLE" "cannot read the certificates in $CA_BUNDLE; set AETHEL_CA_BUNDLE to the right file"
 }
@@ -192,7 +192,7 @@ build_base() {
     --change 'ENV NODE_EXTRA_CA_CERTS=/etc/ssl/certs/ca-certificates.crt' \
     --change "LABEL $BASE_LABEL=$version" \
     --change 'CMD ["node"]' \
-    --message "scripts/base-image.sh $version" - "$TAG" >/dev/null
+    --message "scripts/bootstrap/base-image.sh $version" - "$TAG" >/dev/null
   discard "$previous"
   step "$TAG: Debian $(cat "$ROOT/etc/debian_version"), Node $NODE_VERSION, npm $NPM_VERSION, $(megabytes "$TAG")"
 }

@@ -1,4 +1,4 @@
-/** Part of `npm run test:faults`. */
+/** Part of `npm run test:system -- faults`. */
 import { expectCleanAfterDeath } from '../support/lab/lab-death.ts';
 
 it.each([

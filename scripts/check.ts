@@ -1,0 +1,35 @@
+/** `npm run check`: what every change must pass. See `--help`. */
+import { spawnSync } from 'node:child_process';
+import { Argument, Command } from 'commander';
+
+/** In the order in which they run. npm puts the programs on the PATH. */
+const PARTS = {
+  format: 'oxfmt --check .',
+  lint: 'oxlint --type-aware --deny-warnings .',
+  types: ['.', 'dashboard/page', 'test/browser', 'client']
+    .map((each) => `tsc --noEmit -p ${each}`)
+    .join(' && '),
+  arrows: 'depcruise node client ledger sim chaos dashboard scripts test bench targets',
+  unused: 'knip',
+  docs: 'node scripts/docs/main.ts',
+  traces: 'node sim/trace-hashes.ts',
+  sim: 'node sim/main.ts swarm --seeds 200',
+  test: 'npm test',
+};
+const parts = Object.entries(PARTS);
+
+const { args: chosen } = new Command('npm run check --')
+  .description('Runs the static checks and the quick tests, and stops at the first part that fails.')
+  .addArgument(new Argument('[part...]', 'default: all').choices(Object.keys(PARTS)))
+  .addHelpText(
+    'after',
+    `\nParts:\n${parts.map(([name, command]) => `  ${name.padEnd(8)}${command}`).join('\n')}`,
+  )
+  .parse();
+
+for (const [name, command] of parts) {
+  if (chosen.length > 0 && !chosen.includes(name)) continue;
+  console.log(`\n> ${name}: ${command}`);
+  const { status } = spawnSync(command, { shell: true, stdio: 'inherit' });
+  if (status !== 0) process.exit(status ?? 1);
+}
