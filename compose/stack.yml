@@ -1,4 +1,4 @@
-# A lattice on several machines, with Docker Swarm. docs/how-to/swarm.md has the steps, ADR 56 the reasons.
+# A lattice on several machines, with Docker Swarm. docs/how-to/swarm.md has the steps.
 #
 #   AETHEL_IMAGE=registry.example/aethel/node:0.1.0 docker stack deploy -c compose/stack.yml aethel
 #

@@ -1,4 +1,4 @@
-/** A member catches up while clients go on writing, and receives few records twice (ADR 82). */
+/** A member catches up while clients go on writing, and receives few records twice. */
 import type { AckDemand } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';

@@ -5,7 +5,7 @@ describe('the command line', () => {
     expect(parseCommand([])).toMatchObject({ do: 'run', seed: 1, schedule: null, again: '' });
   });
 
-  it('understands what the issue asks for', () => {
+  it('parses each command with its options', () => {
     expect(parseCommand(['--seed', '7', '--nodes', '2000', '--minutes', '5'])).toMatchObject({
       do: 'run',
       seed: 7,

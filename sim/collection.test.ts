@@ -1,4 +1,4 @@
-/** When tombstones may be collected although roots differ, and when they must be (ADR 6). */
+/** When tombstones may be collected although roots differ, and when they must be (ADR 36). */
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import type { Digest } from '../node/protocol/ids.ts';
 import { signRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';

@@ -13,7 +13,7 @@ import { below, pick, rngOf, type Rng } from './rng.ts';
 import { topologyOf } from './topology.ts';
 import type { Rule, World } from './world.ts';
 
-/** Seed 80 fails without full comparisons (ADR 78). The seeds from 170 on have found other bugs. */
+/** Seed 80 fails without full comparisons (ADR 11). The seeds from 170 on have found other bugs. */
 const SEEDS = volume([80], [1, 2, 4, 80, 170, 180, 235, 285, 375]);
 const WRITE_EVERY_MS = 25;
 const ROUNDS = 10;

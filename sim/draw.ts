@@ -109,7 +109,7 @@ function drawOptions(rng: Rng, seed: number, nodes: number, wishes: DrawOptions)
 }
 
 function drawOverrides(rng: Rng, nodes: number, wishedMs: number | null): ScheduleOptions['overrides'] {
-  // An unused draw: without it, the seeds that tests and docs/explanation/findings.md name would get other schedules.
+  // An unused draw: without it, the seeds that tests name would get other schedules.
   if (nodes <= FULL_MESH_MAX) rng();
   const beatMs = wishedMs ?? (nodes > HUGE ? 1_000 : null);
   return {

@@ -1,4 +1,4 @@
-/** What overwrites and deletes cost a healthy cluster, beyond their gossip (ADR 79). */
+/** What overwrites and deletes cost a healthy cluster, beyond their gossip. */
 import { distantWorld } from '../test/support/distant-world.ts';
 import { testIdentity, testRecord } from '../test/support/records.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';

@@ -1,7 +1,7 @@
 /**
  * The P2P lung of a simulated machine: links that are dialled again while they are down, heartbeats on each, and gossip
  * that every machine relays once. Each end tracks a link on its own, so the two ends disagree if a reset is lost. With
- * a bounded view it dials the wanted machines only, and hangs up on others that it dialled (wanted.ts of the real
+ * a bounded view it dials the wanted machines only, and hangs up on others that it dialled (like the real
  * lung).
  */
 import type { Beacon } from '../node/protocol/inputs-effects.ts';
@@ -171,7 +171,7 @@ export class P2pLung {
     const size = batch.bytes.length + FRAME_BYTES;
     for (const number of this.#links) {
       if (number === source || (source !== null && this.#view !== null && this.#lazy.has(number))) continue;
-      // Real nodes that are all linked forward nothing (ADR 32).
+      // Real nodes that are all linked forward nothing.
       if (source === null) world.traffic.sent('batch', size, this.#self.number, number);
       else world.traffic.count('batch', size);
       batch.spread.carried += 1;

@@ -1,4 +1,4 @@
-/** What the second lung asks while writes flow (ADR 70). */
+/** What the second lung asks while writes flow. */
 import type { LungName } from '../node/protocol/events.ts';
 import { allIn, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';

@@ -1,6 +1,6 @@
 /**
  * The graph that bounded views choose, without the nodes. One process cannot hold 10,000 cores that each know all the
- * others (ADR 68), but it can ask the product's own functions for each node's neighbours and feeders.
+ * others, but it can ask the product's own functions for each node's neighbours and feeders.
  */
 import { hash } from 'node:crypto';
 import { neighboursOf, placesOf } from '../node/protocol/contact/neighbours.ts';

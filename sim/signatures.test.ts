@@ -1,4 +1,4 @@
-/** A client that asks for signatures gets one from each counted member, however the acknowledgement came (ADR 71). */
+/** A client that asks for signatures gets one from each counted member, however the acknowledgement came (ADR 33). */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import { isAcknowledgement } from '../node/protocol/state/acknowledgement.ts';
 import { startHosts } from './cluster.ts';

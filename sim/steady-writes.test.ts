@@ -1,4 +1,4 @@
-/** Anti-entropy between distant members whose clients never pause, so that their roots are never equal (ADR 78). */
+/** Anti-entropy between distant members whose clients never pause, so that their roots are never equal (ADR 11). */
 import { signRecord } from '../node/protocol/state/record.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
 import { itInFull } from '../test/support/volume.ts';
@@ -63,7 +63,7 @@ itInFull(
     writeAll(null);
     expect(a.core.state.tombstoneCount).toBe(0);
     for (const { exchanges } of hosts) exchanges.lineBytesPerMs = 125;
-    // Sessions with a second member would overload the link (docs/explanation/findings.md).
+    // Sessions with a second member would overload the link.
     b.kill();
     c.kill();
     c.restore(backup);

@@ -22,7 +22,7 @@ import { integerOption, type Context, type Row, type Suite } from '../suite.ts';
 
 /** With fewer records, the garbage on the heap is a large part of the memory, so no threshold applies. */
 const RECORDS = 1_000_000;
-/** A fifth above the 242 to 249 bytes of ADR 12 and ADR 30. */
+/** A fifth above the measured 242 to 249 bytes. */
 const RECORD_BYTES_MAX = 300;
 const POLL_EVERY_MS = 10;
 const START_LIMIT_MS = 120_000;

@@ -21,7 +21,7 @@ const ENTRIES = Array.from({ length: 100 }, (_, n) => ({
 
 const LOG_BYTES_MAX = 1_000_000;
 const MEMORY_BYTES_MAX = 400_000_000;
-/** The most expensive flood takes 3 s. Before ADR 38, one took 54 s. */
+/** The most expensive flood takes 3 s. */
 const FLOOD_CPU_MS_MAX = 15_000;
 /** For a step that takes a second on an idle machine. */
 const STEP_MS = 20_000;

@@ -1,4 +1,4 @@
-/** Every adversary. Most repeat an attack of the security review that once worked, with the volume that it had then. */
+/** Every adversary. Most attack with a volume that breaks a node without the matching defence. */
 import type { Adversary } from './adversary.ts';
 import { AGAINST_COMMITS } from './against-commits.ts';
 import { AGAINST_KEYS } from './against-keys.ts';

@@ -54,7 +54,7 @@ export function repeatsKeystream(streams: readonly Buffer[]): boolean {
   const starts = new Map<string, string>();
   for (const body of streams.flatMap((stream) => stream.toString('latin1').split('\r\n\r\n').slice(1))) {
     const [start, encrypted] = [body.slice(0, 32), body.slice(32, 56)];
-    // Requests of kind 2 rightly repeat the end of the handshake (PROTOCOL.md), and headers are text.
+    // Requests of kind 2 rightly repeat the end of the handshake (protocol.md), and headers are text.
     if (start.startsWith('\x02') || encrypted.replaceAll(/[^\x80-\xFF]/g, '').length < 8) continue;
     if ((starts.get(encrypted) ?? start) !== start) return true;
     starts.set(encrypted, start);

@@ -1,5 +1,5 @@
 /**
- * `key list|add|use|remove`: changes the cluster's key in three steps, in the file that the nodes read (ADR 41).
+ * `key list|add|use|remove`: changes the cluster's key in three steps, in the file that the nodes read (ADR 40).
  *
  *   add      members may use a new key, too
  *   use      nodes use the new key, and members may use the old one

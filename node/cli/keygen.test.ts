@@ -50,7 +50,7 @@ it('refuses what is no file, and a directory that cannot be there', () => {
   expect(() => makeKeyFile(join(file, 'cluster.key'))).toThrow('cannot write');
 });
 
-it('leaves nothing where nothing can be written, and makes one once it can (B15)', () => {
+it('leaves nothing where nothing can be written, and makes one once it can', () => {
   // The process takes no harm of SIGXFSZ, so a write beyond the limit fails as one to a full disk does. Node stores its
   // compile cache after it has given its signal handlers back, so the limit would end it then: no cache here.
   const limited = spawnSync(

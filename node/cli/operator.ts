@@ -1,6 +1,6 @@
 /**
  * What an operator signs: who is a member. The operator's key lives in a directory that no node uses. A node with
- * AETHEL_OPERATOR_KEY believes only what this key signed about members (ADR 39).
+ * AETHEL_OPERATOR_KEY believes only what this key signed about members (ADR 35).
  */
 import { CertifyResponse } from '../http/schemas.ts';
 import { IdentityError, OperatorError } from '../errors.ts';
@@ -18,7 +18,7 @@ export async function initOperator(dir: string): Promise<NodeId> {
  * Admits, revokes or forgets members.
  *
  * @param names peer ids of nodes
- * @param dir holds the operator's signing key; null: no key, and the change applies to that node only (ADR 45)
+ * @param dir holds the operator's signing key; null: no key, and the change applies to that node only (ADR 28)
  * @param send gives a node the body of `POST /api/lattice/members`, and returns its answer
  * @returns the number of members afterwards
  * @throws OperatorError, IdentityError, and what `send` throws

@@ -13,20 +13,20 @@ const ticks: object[] = [];
 
 /**
  * Call it after Node's own modules are loaded. Node ships those compiled for the default flags, and compiles them again
- * from source once a flag has changed (ADR 18).
+ * from source once a flag has changed.
  */
 export function setV8Flags(): void {
   // Allocate every object in the young generation. Otherwise, if nearly all objects from one place in the code survive
   // a collection, V8 puts later ones straight into the old generation. Requests that wait for the disk together can
   // look like that. Each dead request then keeps all that it refers to alive until a full collection. That happened to
-  // half of the processes under load, and cost them a third more processor time for each write (ADR 65).
+  // half of the processes under load, and cost them a third more processor time for each write.
   setFlagsFromString('--no-allocation-site-pretenuring');
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`);
 }
 
 /**
  * Makes TurboFan wait ten times as long as usual, and Maglev a tenth as long after a function has seen a new type.
- * Where nodes share few cores, the compilers otherwise take the time that writes need (ADR 54).
+ * Where nodes share few cores, the compilers otherwise take the time that writes need.
  *
  * Call it after the records are loaded: loading runs few functions, and gains from compiling them early.
  */

@@ -486,7 +486,7 @@ describe('files', () => {
     expect(warnings.map(lineOf)).toEqual(['(.env, line 1): is not a setting (NAME=value), and is ignored']);
   });
 
-  it('never reads a line as part of the previous value, and shows no secret (B02)', () => {
+  it('never reads a line as part of the previous value, and shows no secret', () => {
     const token = 'vk3x9q71mzt5w2pd';
     const text = `AETHEL_STATE_DIR= \nAETHEL_P2P_BOOTSTRAP=\t\nAETHEL_API_TOKEN=${token}\n`;
     const config = load({}, { '.env': text });

@@ -1,6 +1,6 @@
 /**
  * What the file of AETHEL_CLUSTER_KEY_FILE holds: one key in any form, or two keys while the cluster changes its key
- * (ADR 41).
+ * (ADR 40).
  *
  *   use     64 hex digits    the key for everything that this node sends
  *   accept  64 hex digits    the key that other members may use as well

@@ -5,7 +5,7 @@
  *   bound = (limit - 256 MiB) / 2, at least 16 MiB
  *
  * The other half is for messages in flight, garbage, memory that the C library keeps, and readers. A flood of 60 KB
- * values, the worst case, takes up to 270 MB beside the records (measured, ADR 22).
+ * values, the worst case, takes up to 270 MB beside the records (measured).
  */
 import { totalmem } from 'node:os';
 

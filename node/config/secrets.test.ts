@@ -7,7 +7,7 @@ const PATH = '/run/key';
 const RANDOM = randomBytes(32);
 
 describe('the bytes of a key file', () => {
-  it('all count: different binary keys give different cluster keys (X33)', () => {
+  it('all count: different binary keys give different cluster keys', () => {
     // Read as text, all three would be the same.
     const [first, second] = [0x80, 0x81].map((last) => Buffer.concat([RANDOM, Buffer.of(0xff, last)]));
     if (first === undefined || second === undefined) throw new Error('two keys');

@@ -1,7 +1,7 @@
 /**
  * The streams behind winston's transports: standard output, and a file that rotating-file-stream rotates.
  *
- * winston's own Console and File transports would bring back fixed bugs (ADR 27). They buffer without limit behind a
+ * winston's own Console and File transports do not suit a node. They buffer without limit behind a
  * slow reader, and block on a stopped terminal. After one failed write, File stalls the whole logger.
  */
 import {

@@ -8,7 +8,7 @@
  *   store   at every node that got the record, below `write`: until it was on disk
  *
  * If the client sent a W3C `traceparent` that is sampled, `write` is also part of the client's trace, with a link to
- * the record's (ADR 52).
+ * the record's.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Agent as HttpAgent, type IncomingMessage } from 'node:http';

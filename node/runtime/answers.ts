@@ -2,7 +2,7 @@
  * Answers members' questions. A member may ask for megabytes of records, so they are looked up in slices of about a
  * thousand and encoded in pieces. The thread does other work in between. The member gets one answer.
  *
- * An answer stays in memory until the member has read it. So a member that leaves many unread is refused (ADR 50).
+ * An answer stays in memory until the member has read it. So a member that leaves many unread is refused (ADR 43).
  */
 import type { Clock, Logger } from '../ports.ts';
 import { CodecError } from '../protocol/codec.ts';
@@ -20,7 +20,7 @@ import { future, type Cost, type FairScheduler, type Task } from './fair-schedul
 const SLICE_RECORDS = 1_000;
 /**
  * The weight of answering (see `Cost`). Measured: a write takes several turns of the event loop, so with 1 the clients
- * of a snapshot's donor waited up to 200 ms (ADR 81). Raising it slows snapshots from a busy node.
+ * of a snapshot's donor waited up to 200 ms. Raising it slows snapshots from a busy node.
  */
 const ANSWER_WEIGHT = 5;
 /** A member is refused while more than this is unread: nine of the largest pages. */

@@ -27,7 +27,7 @@ export interface BackupModules {
 export const BACKUP_OPTIONS = {
   /** Size of one page: 1 to 5 ms of work. A guess; raising it delays writes for longer at a time. */
   pageBytes: 131_072,
-  /** The pause after a page, as a multiple of the page's time: with concurrent writes, and without (ADR 46). */
+  /** The pause after a page, as a multiple of the page's time: with concurrent writes, and without. */
   pauseBusy: 19,
   pauseQuiet: 0.5,
   /** Caps the pause after an unusually slow page. Fewer than `waitingKeys - laterKeys` keys may change during it. */

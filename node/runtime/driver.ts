@@ -90,7 +90,7 @@ export class Driver {
   readonly #timers = new Map<TimerName, () => void>();
   /**
    * Each entry is emptied when it is answered. V8 keeps the outgrown tables of a busy map until a full collection, and
-   * they would keep every request alive that they name (ADR 10).
+   * they would keep every request alive that they name.
    */
   readonly #writes = new Map<number, { write: Write | null }>();
   readonly #answers = new Map<number, Told>();

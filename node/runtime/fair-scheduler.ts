@@ -18,7 +18,7 @@ import type { Clock } from '../ports.ts';
 export interface FairSchedulerOptions {
   /**
    * Processor time for all inboxes in one turn of the event loop, ms. Default 20, plus 10 for the last piece. More
-   * would delay heartbeats. With 4, nodes under batch writes took seconds to converge (ADR 81).
+   * would delay heartbeats. With 4, nodes under batch writes took seconds to converge.
    */
   readonly sliceMs: number;
   /** Messages that may wait in one inbox. Default 256, a guess: seconds of an honest member's gossip. */

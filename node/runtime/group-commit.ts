@@ -10,9 +10,9 @@
  *     it has only gossiped records                                 `lazyMs` after the last flush began
  *
  * Clients that wait for an answer write again soon after it, and a commit of one record costs the cluster as much as
- * one of sixteen (ADR 44; PostgreSQL's `commit_delay` and `commit_siblings`).
+ * one of sixteen (as with PostgreSQL's `commit_delay` and `commit_siblings`).
  * Gossiped records are on their author's disk already. A flush for each message would take up to a fifth of a cluster's
- * processor time (ADR 80).
+ * processor time.
  *
  * A flush that fails is tried again until it succeeds. Meanwhile its writers and all later ones are refused, and
  * members are told nothing that is not durable. A writer that was refused cannot know whether its write will take

@@ -1,4 +1,4 @@
-/** Reads of single keys. A read waits for the disk only if the last change of its own key is not durable (ADR 77). */
+/** Reads of single keys. A read waits for the disk only if the last change of its own key is not durable. */
 import { REQUEST_BYTES, type ReadEntry } from '../ports.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import type { Driver } from './driver.ts';

@@ -23,7 +23,7 @@ const FAULTS_TOLD_MAX = 20;
 /**
  * Loading pauses for the event loop at this interval, in ms, so that requests are answered meanwhile. V8 needs the
  * pauses too: a garbage collection that is almost finished waits for the end of a turn. With 20 ms the heap grows by 18
- * MB until then, with 4 ms by 9 MB, with 2 ms by 2 MB, and it never shrinks again (ADR 12).
+ * MB until then, with 4 ms by 9 MB, with 2 ms by 2 MB, and it never shrinks again.
  */
 const TURN_EVERY_MS = 2;
 

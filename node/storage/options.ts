@@ -1,7 +1,7 @@
 /** The options of the store. Those of the group commit are in runtime/group-commit.ts. */
 export const STORAGE_OPTIONS = {
   /**
-   * Full pages of the log of own commits that are kept, 64 commits and 4 KiB each (ADR 73). Default 4096: 262,144
+   * Full pages of the log of own commits that are kept, 64 commits and 4 KiB each. Default 4096: 262,144
    * commits in 16 MiB. Changing it makes the pages of existing stores unreadable, except the newest.
    */
   logPages: 4_096,

@@ -1,5 +1,5 @@
 /**
- * The log of the node's own commits in LMDB (ADR 73). The newest page has a key of its own. Older ones lie in a ring of
+ * The log of the node's own commits in LMDB (ADR 30). The newest page has a key of its own. Older ones lie in a ring of
  * keys, where a new page replaces the oldest. They are written in the same transaction as the commits' records.
  */
 import type { Logger } from '../ports.ts';

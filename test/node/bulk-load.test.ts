@@ -1,4 +1,4 @@
-/** Each of these loads took a node beyond the 512 MB of its container (ADR 76). */
+/** Each of these loads took a node beyond the 512 MB of its container. */
 import { Agent } from 'node:http';
 import axios from 'axios';
 import { useClosables } from '../support/closables.ts';

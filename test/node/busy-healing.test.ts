@@ -1,4 +1,4 @@
-/** Healing on a simulated member while the others never pause their writes, so that no roots are equal (ADR 78). */
+/** Healing on a simulated member while the others never pause their writes, so that no roots are equal. */
 import { Loss } from '../../node/protocol/state/loss.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';
 import { ANSWER_DEFAULTS } from '../../node/protocol/sync/options.ts';

@@ -1,4 +1,4 @@
-/** A simulated member leaves while the others never pause their writes, so that no roots are equal (ADR 78). */
+/** A simulated member leaves while the others never pause their writes, so that no roots are equal. */
 import { Leaving } from '../../node/runtime/leaving.ts';
 import { startHosts } from '../../sim/cluster.ts';
 import { distantWorld } from '../support/distant-world.ts';

@@ -10,7 +10,7 @@ const TOKEN = randomBytes(32).toString('hex');
 const nodes = useClosables<NodeProcess>();
 
 it(
-  'shows nothing without the token, and keeps in sync over HTTP (S10)',
+  'shows nothing without the token, and keeps in sync over HTTP',
   async () => {
     const [one, other] = [await freePort(), await freePort()];
     for (const [port, peer] of [

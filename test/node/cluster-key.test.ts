@@ -21,7 +21,7 @@ interface Place {
 const nodes = useClosables<NodeProcess>();
 
 it.each(['AETHEL_P2P_TOPIC', 'AETHEL_CLUSTER_NAME'])(
-  'keeps two clusters with one key apart on both lungs, by %s (B11)',
+  'keeps two clusters with one key apart on both lungs, by %s',
   async (setting) => {
     const places = await placesOf(2);
     places.forEach((place, i) => {

@@ -1,4 +1,4 @@
-/** A whole node defers the commits of gossip (ADR 80). One module that waits for every commit would undo that. */
+/** A whole node defers the commits of gossip. One module that waits for every commit would undo that. */
 import { CONTACT_DEFAULTS } from '../../node/protocol/contact/options.ts';
 import { GROUP_COMMIT_DEFAULTS } from '../../node/runtime/group-commit.ts';
 import { useClosables } from '../support/closables.ts';

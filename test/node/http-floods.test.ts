@@ -1,4 +1,4 @@
-/** Clients that need no token, send what costs a node the most memory, and read nothing (ADR 77). */
+/** Clients that need no token, send what costs a node the most memory, and read nothing. */
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { useClosables } from '../support/closables.ts';

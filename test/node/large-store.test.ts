@@ -1,4 +1,4 @@
-/** No start and no restore holds all values of a store in memory, whatever state the store is in (ADR 81). */
+/** No start and no restore holds all values of a store in memory, whatever state the store is in. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { keptForm } from '../../node/protocol/state/kept-record.ts';

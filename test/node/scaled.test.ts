@@ -1,4 +1,4 @@
-/** A cluster that gets smaller on purpose keeps `w=majority`, on real processes (ADR 45). */
+/** A cluster that gets smaller on purpose keeps `w=majority`, on real processes (ADR 28). */
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { environment, NodeProcess, until } from '../support/node-process.ts';

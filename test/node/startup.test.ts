@@ -51,7 +51,7 @@ describe('a node process', () => {
     }
   });
 
-  it('refuses a weak key, and a key file that others can change, with the reason (S15)', async () => {
+  it('refuses a weak key, and a key file that others can change, with the reason', async () => {
     const weak = 'a'.repeat(16);
     node.start({ ...(await working()), AETHEL_CLUSTER_KEY: weak });
     expect(await node.ended(BUDGET_MS)).toBe(2);
@@ -200,7 +200,7 @@ describe('a node process', () => {
     expect(await node.ended(5_000)).toBe(0);
   });
 
-  it('says in one line that its log cannot be written, and exits 2 (X21)', async () => {
+  it('says in one line that its log cannot be written, and exits 2', async () => {
     writeFileSync(join(node.directory, 'file'), '');
     node.start({ ...(await working()), AETHEL_LOG_FILE: 'file/logs/node.log' });
     expect(await node.ended(BUDGET_MS)).toBe(2);

@@ -1,4 +1,4 @@
-/** Operations on distant members whose clients never pause, so that their roots are never equal (ADR 78). */
+/** Operations on distant members whose clients never pause, so that their roots are never equal (ADR 11). */
 import { useClosables } from '../support/closables.ts';
 import { freePort, NodeProcess, startedNode, until, type StartedNode } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';

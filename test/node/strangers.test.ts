@@ -1,6 +1,4 @@
-/**
- * What a stranger tries on a real node. The numbers are those of the adversarial review (docs/explanation/findings.md).
- */
+/** What a stranger tries on a real node. */
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
@@ -30,7 +28,7 @@ describe('a node without a token', () => {
     await call(port, 'PUT', KEY, { body: { value: 'ours' } });
   }, BUDGET_MS);
 
-  it('takes no write that a proxy on its machine forwards (S14)', async () => {
+  it('takes no write that a proxy on its machine forwards', async () => {
     for (const name of ['X-Forwarded-For', 'X-Client-IP', 'CF-Connecting-IP']) {
       const { status } = await call(port, 'DELETE', KEY, { headers: { [name]: '203.0.113.9' } });
       expect([name, status]).toEqual([name, 403]);
@@ -42,7 +40,7 @@ describe('a node without a token', () => {
     expect((await call(port, 'GET', KEY)).text).toContain('ours');
   });
 
-  it('shows nothing to a page that points its own name at it (S16)', async () => {
+  it('shows nothing to a page that points its own name at it', async () => {
     for (const path of [KEY, LISTING, '/api/lattice/p2p/status', '/api/lattice/events', '/metrics']) {
       const { status } = await call(port, 'GET', path, { headers: { Host: 'evil.test' } });
       expect([path, status]).toEqual([path, 421]);
@@ -51,7 +49,7 @@ describe('a node without a token', () => {
 });
 
 it(
-  'serves probes, an operator and a new member while one address holds thousands of sockets (S11, S13)',
+  'serves probes, an operator and a new member while one address holds thousands of sockets',
   async () => {
     const p2p = await freePort();
     const listening = (port: number) => ({

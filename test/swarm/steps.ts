@@ -30,7 +30,7 @@ const THREE: Variables = {};
 const FIVE = replicas(5);
 /**
  * A task that has moved may be a sixth member. It counts before all others reach it, and for that time three survivors
- * are no majority (ADR 56). So these steps do not claim that every write with `w=majority` succeeds.
+ * are no majority. So these steps do not claim that every write with `w=majority` succeeds.
  */
 const WHILE_A_MEMBER_JOINS = ['1', 'zones:2'] as const;
 

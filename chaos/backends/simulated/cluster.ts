@@ -26,7 +26,7 @@ export interface SimulatedOptions extends Pick<ClusterOptions, 'nodes' | 'runId'
   readonly seed: number;
 }
 
-/** A disk sync, in ms: as measured (docs/reference/protocol.md). */
+/** A disk sync, in ms: as measured. */
 const FLUSH_MS = 1;
 
 export interface SimulatedSite extends Site {

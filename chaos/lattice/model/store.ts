@@ -149,7 +149,7 @@ export class StoreModel {
       );
   }
 
-  /** A write that was answered before the next one was sent is an event of its own (ADR 48). */
+  /** A write that was answered before the next one was sent is an event of its own. */
   #judgeWatch({ keys, openedAt }: Extract<Invoke, { f: 'watch' }>, end: End, faults: Faults): void {
     const { node, at } = end;
     if (faults.isDisturbed(node, openedAt, at)) return;

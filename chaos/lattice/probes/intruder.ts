@@ -26,7 +26,7 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
     [say('intruder.zero-key'), { http: ZEROS, p2p: ZEROS }],
   ] as const;
 
-  // The first byte is the kind of an encrypted request (PROTOCOL.md, "HTTP between members").
+  // The first byte is the kind of an encrypted request (protocol.md, "HTTP between members").
   const post = async (kind: number, rest: Buffer): Promise<string | null> => {
     const init = { method: 'POST', headers: {}, body: Buffer.concat([Uint8Array.of(kind), rest]) };
     return (await ask(play, victim, '/api/lattice/sync', init)).status;

@@ -1,5 +1,5 @@
 /**
- * Admits clients' writes (ADR 76). A write takes leases in two stages:
+ * Admits clients' writes. A write takes leases in two stages:
  *
  *   uploading   its body arrives. Without a lease the node stops reading, and TCP slows the client down
  *   writing     it is parsed, stored and acknowledged. That takes many times the size of the body

@@ -208,7 +208,7 @@ describe('listings of large values', () => {
     await eventually(() => lattice.built === 12);
   });
 
-  it('count until their readers have them, also where the kernel takes a whole page (S11)', async () => {
+  it('count until their readers have them, also where the kernel takes a whole page', async () => {
     const lattice = filled();
     const { port } = await start(lattice, {
       pools: { pages: { capacity: 2_200_000, stallMs: 60_000, waitMs: 300 } },

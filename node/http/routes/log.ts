@@ -1,4 +1,4 @@
-/** `GET /api/lattice/log`: a signed checkpoint of the node's own commits, with proofs (ADR 73). */
+/** `GET /api/lattice/log`: a signed checkpoint of the node's own commits, with proofs (ADR 30). */
 import type { Response, Router } from 'express';
 import { HttpProblem } from '../../errors.ts';
 import { originOf, writeCheckpoint } from '../../protocol/state/log/checkpoint.ts';

@@ -8,7 +8,7 @@
  * identity's own key: "I am instance X since T, and I have heard of instance Y". Only a process that held the key after
  * Y had started can sign it. So when Y receives the statement, it knows that another process is alive. Neither a
  * restart nor a replayed packet can produce that. The process that started later stops writing. Both decide from the
- * signed start times, so they agree (ADR 29).
+ * signed start times, so they agree.
  *
  *   aethel-holder   of the sender: instance, since [, over, signature]…
  *   aethel-twins    other instances of the receiver's identity that the sender heard of: the same, separated by commas

@@ -66,7 +66,7 @@ export interface P2pTuning {
   /** addresses accepted from what one peer announces about itself. Default 4 */
   readonly addressesPerPeerMax: number;
   /**
-   * ms between gossipsub's heartbeats. Default 1000: with 200 an idle node cost a seventh more (ADR 16). A graft that
+   * ms between gossipsub's heartbeats. Default 1000: with 200 an idle node cost a seventh more. A graft that
    * missed the subscription waits this long, and so does a link that lost its gossip stream. Meanwhile, new records are
    * still flooded to every linked member
    */

@@ -13,7 +13,7 @@ export interface CadenceModules {
   readonly mode: () => { readonly mode: SyncMode };
   /** in how many ms the next member would become suspect or dead */
   readonly nextDoubtMs: () => number;
-  /** the cluster is large: every event wakes many nodes, so heartbeats always keep the slow pace (ADR 67) */
+  /** the cluster is large: every event wakes many nodes, so heartbeats always keep the slow pace */
   readonly isLarge: () => boolean;
 }
 

@@ -60,7 +60,7 @@ export interface ContactOptions {
   readonly eagerGapMs: number;
   /**
    * The gap is so much longer while authors send their records to this node themselves, so that polls only find what
-   * got lost. Default 250 ms, below `eagerWaitMs` (ADR 70). Raising it delays lost records.
+   * got lost. Default 250 ms, below `eagerWaitMs`. Raising it delays lost records.
    */
   readonly pushedDelayMs: number;
   /**

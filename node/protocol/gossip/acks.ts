@@ -1,6 +1,6 @@
 /**
  * Writes that wait for other members (`w=`). Gossip brings their records to everybody, with a number under which
- * members acknowledge the whole batch (ADR 37). Members that gossip misses are asked directly. After a while, so are
+ * members acknowledge the whole batch (ADR 33). Members that gossip misses are asked directly. After a while, so are
  * members that have not acknowledged.
  */
 import type { NodeId, RecordId } from '../ids.ts';

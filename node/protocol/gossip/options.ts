@@ -14,7 +14,7 @@ export interface GossipOptions {
   readonly announceMax: number;
   /**
    * How long a member gathers acknowledgements of others before it passes them on. Default 5 ms. Each hop adds this to
-   * a write with `w=`; lowering it costs messages (ADR 67).
+   * a write with `w=`; lowering it costs messages.
    */
   readonly relayGatherMs: number;
   /**
@@ -49,7 +49,7 @@ export interface RumorsOptions {
   /** Timers this late are no sign of a busy machine. Default 4 ms, a guess: a time slice or two of Linux. */
   readonly calmLagMs: number;
   /**
-   * A gap is at least this many times the further lag. Default 3 (measured, ADR 80). Raising it saves processor time
+   * A gap is at least this many times the further lag. Default 3 (measured). Raising it saves processor time
    * on a busy machine, and delays gossip after a pause such as a garbage collection.
    */
   readonly lagGapTimes: number;
@@ -57,7 +57,7 @@ export interface RumorsOptions {
   readonly gapMsMax: number;
   /**
    * Gap after a full batch, in ms. Default 1, the next turn. With 20, values of 60 KB queued up here, and sessions sent
-   * them a second time (ADR 82).
+   * them a second time.
    */
   readonly fullGapMs: number;
   /** Bytes of records in one batch; default 256 KiB. */

@@ -1,7 +1,7 @@
 /**
  * Rumor mongering: fresh records leave in batches. Every batch of every author costs every node, so the gap between
  * two batches depends on the write rate of the whole cluster. In a quiet cluster each record leaves at once, and a busy
- * one sends few messages. A node that is short of processor time also waits longer (ADR 80).
+ * one sends few messages. A node that is short of processor time also waits longer.
  */
 import type { SignedRecord } from '../state/record.ts';
 import { RECENT_MS, type RumorsOptions } from './options.ts';

@@ -1,4 +1,4 @@
-/** Keeps the acknowledgements of one write, for a client that wants to check them itself (ADR 71). */
+/** Keeps the acknowledgements of one write, for a client that wants to check them itself (ADR 33). */
 import type { Acknowledgement } from '../inputs-effects.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 

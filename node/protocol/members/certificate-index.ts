@@ -3,7 +3,7 @@
  * list of members follows from it.
  *
  * Without an operator's key, no node can remove a member on behalf of others: each node believes only what it was told
- * itself (ADR 45).
+ * itself (ADR 28).
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';

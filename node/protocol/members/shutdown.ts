@@ -1,6 +1,6 @@
 /**
  * Graceful shutdown: a member signs that it stops, or that it has left for good. Only then does a cluster get
- * smaller: silence alone must not turn a minority into a majority (ADR 45).
+ * smaller: silence alone must not turn a minority into a majority (ADR 28).
  *
  *     key      \0aethel/<member>/rest
  *     value    {"version":1,"returns":true}      it has stopped, and will return

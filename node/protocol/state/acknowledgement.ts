@@ -1,6 +1,6 @@
 /**
  * An acknowledgement: a member's signed statement that records are on its disk. `w=` counts nothing else, so nobody can
- * acknowledge in another member's name. The author verifies it, and passes it on if its client asks (ADR 71).
+ * acknowledge in another member's name. The author verifies it, and passes it on if its client asks (ADR 33).
  *
  *     statement   "aethel/ack/v1\0"
  *                 32  the member that has them

@@ -23,7 +23,7 @@ export type Replaced = Pick<SignedRecord, 'context' | 'dot' | 'stamp'>;
 
 /**
  * The context of a write that replaces these records: the union of their contexts and dots. Where that is too long,
- * one entry names everything up to the greatest stamp among them (ADR 38).
+ * one entry names everything up to the greatest stamp among them (ADR 3).
  *
  * @param hasSeen whether the writer has seen all these sequences; then one range may span them
  */

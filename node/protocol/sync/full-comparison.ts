@@ -1,5 +1,5 @@
 /**
- * Decides when two members compare all their records, by a descent, although writes go on (ADR 78).
+ * Decides when two members compare all their records, by a descent, although writes go on (ADR 11).
  *
  * Version vectors miss some differences, such as a deleted value that a backup has brought back. A session looks for
  * these once its delta moves nothing. Under steady writes, that moment never comes.

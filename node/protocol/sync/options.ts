@@ -93,7 +93,7 @@ export const SYNC_DEFAULTS: SyncOptions = {
 /** The pause after a failed session is shorter or longer by up to this share. A guess. */
 export const SESSION_JITTER = 0.3;
 /**
- * Heartbeats carry our version vector up to this many authors and ranges; a long one travels in parts (ADR 79). Members
+ * Heartbeats carry our version vector up to this many authors and ranges; a long one travels in parts. Members
  * refuse more, so raising them changes the protocol. Beyond them, sessions repeat a part of the gossip.
  */
 export const BEACON_AUTHORS_MAX = 1_024;
@@ -220,7 +220,7 @@ export const FIRST_PAGE_BYTES = 16_384;
 export const PAGE_GROWTH = 8;
 /**
  * A node whose timers lag is itself the reason why pages and gossip come slowly, and more sessions would only add work.
- * So above `lagMs`, its patience grows in proportion (ADR 82). Raising `timesMax` delays the repair of lost gossip, and
+ * So above `lagMs`, its patience grows in proportion. Raising `timesMax` delays the repair of lost gossip, and
  * lets a slow liar delay the heal of a busy node for longer.
  */
 export const BUSY = { lagMs: 20, timesMax: 4 } as const;

@@ -1,6 +1,6 @@
 /**
  * Fetches what has replaced the records that a comparison missed. A transfer asks by id, so it never gets a key that is
- * overwritten within each round trip. A healing node must not serve without that key (ADR 78).
+ * overwritten within each round trip. A healing node must not serve without that key (ADR 11).
  *
  * One delta asks for what was written since the session began. Its vector omits older holes, so it can be sent.
  */

@@ -1,5 +1,5 @@
 /**
- * Reads all large values from the store, slowly and again and again, to find damage that no reader meets (ADR 31).
+ * Reads all large values from the store, slowly and again and again, to find damage that no reader meets.
  * Otherwise every member could lose its copy unseen. What it finds is lost in `Bodies`, and `repair.ts` fetches it.
  */
 import type { Bodies } from '../state/memory/bodies.ts';

@@ -6,8 +6,8 @@
  * Otherwise the first member to know would collect alone: its root differs, and it fetches the tombstone again from
  * those that still have it.
  *
- * A node of a large cluster sees the roots of its neighbours only. It collects by age, so that all do it at once (ADR
- * 67).
+ * A node of a large cluster sees the roots of its neighbours only. It collects by age, so that all do it at once
+ * (ADR 67).
  */
 import type { NodeId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';

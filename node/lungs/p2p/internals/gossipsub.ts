@@ -67,7 +67,7 @@ export function forwardTo(gossip: GossipSub, message: Received, peers: readonly 
  * before libp2p starts.
  *
  * A stream carries one window of 256 KiB in a round trip, and clients can write more. gossipsub would queue all of it
- * and then close the stream, so a bulk load would cause a failover (ADR 82).
+ * and then close the stream, so a bulk load would cause a failover.
  */
 export function skipSlowPeers(gossip: GossipSub, backlogBytesMax: number): void {
   const streams = internalsOf(gossip).streamsOutbound;

@@ -33,7 +33,7 @@ const UNREAD_BYTES_MAX = 32 * 1_048_576;
 const FRAME_MS = 0.05;
 /** 500 streams a second. A guess: each exchange takes one, while gossip, beats and acknowledgements reuse theirs. */
 const STREAM_MS = 2;
-/** How far a peer may get ahead, as in ADR 43. */
+/** How far a peer may get ahead. */
 const BURST_MS = 2_000;
 
 /** The private members of yamux's muxer that the limits need. */

@@ -1,6 +1,6 @@
 /**
  * The primitives of Noise, from libsodium. Noise's defaults create a cipher object of node:crypto for each large
- * packet, and copy each small one into WebAssembly and back. Here a packet takes one call (ADR 74).
+ * packet, and copy each small one into WebAssembly and back. Here a packet takes one call (ADR 72).
  *
  * @see https://noiseprotocol.org/noise.html, sections 4 and 12
  */

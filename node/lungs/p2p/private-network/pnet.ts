@@ -1,6 +1,6 @@
 /**
  * The cipher of libp2p's private networks (pnet), on libsodium. `@libp2p/pnet` speaks the same protocol, but it knows
- * only one key, and it ends the process after about 5,000 connections (ADR 74).
+ * only one key, and it ends the process after about 5,000 connections (ADR 72).
  *
  * Both sides of libp2p's pnet send a nonce of 24 bytes. They encrypt what follows with XSalsa20 under the shared key
  * and their own nonce. Nothing names the key. But the dialling side speaks first, and its first bytes are always the

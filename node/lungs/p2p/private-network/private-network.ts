@@ -1,5 +1,5 @@
 /**
- * The private network that all connections belong to. Its key may change while the lung runs (ADR 41).
+ * The private network that all connections belong to. Its key may change while the lung runs (ADR 40).
  *
  * After a change, connections that use a removed key close at once. If a key is demoted to merely accepted, the node
  * that dialled with it redials with the new key. It does so at random times, so that most links stay up.

@@ -1,6 +1,6 @@
 /**
  * Sends version vectors that are too long for one heartbeat. A stream loses nothing, so each beat carries only dots
- * that the earlier ones lacked. Once the receiver has caught up, that is one range for each author who writes (ADR 79).
+ * that the earlier ones lacked. Once the receiver has caught up, that is one range for each author who writes.
  *
  * A sender and a receiver belong to one stream.
  */

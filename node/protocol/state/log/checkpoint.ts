@@ -1,5 +1,5 @@
 /**
- * The size and root of a node's log of commits, signed by the node as a C2SP checkpoint (ADR 73).
+ * The size and root of a node's log of commits, signed by the node as a C2SP checkpoint (ADR 30).
  *
  *     aethel/log/v1/<peer id>/<name of the log>      also the name of the key
  *     <commits>
@@ -15,7 +15,7 @@ import type { Signer } from '../signature.ts';
 import { openNote, signNote } from '../proof/signed-note.ts';
 import { base64, base64Of } from '../proof/strict-json.ts';
 
-/** What a node signs about its log of commits: whose log, which one, its size and its root (ADR 73). */
+/** What a node signs about its log of commits: whose log, which one, its size and its root (ADR 30). */
 export interface Checkpoint extends TreeHead {
   readonly peerId: NodeId;
   /** see `CommitLog.name` */

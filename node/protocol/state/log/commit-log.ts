@@ -1,5 +1,5 @@
 /**
- * A node's own commits as an RFC 6962 log, whose entries are the commits' statements (ADR 73). It computes roots and
+ * A node's own commits as an RFC 6962 log, whose entries are the commits' statements (ADR 30). It computes roots and
  * proofs from pages (log-page.ts), and reads one page for each hash of a proof.
  *
  * Methods return null for what lies beyond the log's end, or needs a page that was dropped or is damaged.

@@ -1,5 +1,5 @@
 /**
- * The stored form of a node's log of its own commits (ADR 73). A page has up to 64 entries, and the roots of all that
+ * The stored form of a node's log of its own commits (ADR 30). A page has up to 64 entries, and the roots of all that
  * came before it. So appending needs only the newest page, and old pages can be dropped without changing any root.
  *
  *     u64 name      of the log: the first sequence of its first commit

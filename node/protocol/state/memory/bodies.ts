@@ -26,7 +26,7 @@ export interface BodiesOptions {
   /**
    * Records of more bytes than this have their bodies in the store. The seal does not count, because an author adds it
    * later. Default 636: 1 KiB with the longest seal. A read from the store costs a few µs more. Raising it can make an
-   * existing store too large for its memory (ADR 82).
+   * existing store too large for its memory.
    */
   readonly packedBytesMax: number;
   /**

@@ -1,6 +1,6 @@
 /**
  * The live records, packed: about 130 bytes for a record with a key of 20 bytes, beyond its value, where objects take
- * ten times that (ADR 12).
+ * ten times that.
  *
  * Each key has a cell (`key-cells.ts`), which leads to its records. Three tables of fingerprints lead to cells
  * (`record-index.ts`). Some records are also cached as objects (`live-cache.ts`).
@@ -36,7 +36,7 @@ import { UnsealedRecords } from './unsealed-records.ts';
 
 /** No cell. */
 const NONE = 0;
-/** Overhead per record: tables and cells, its trie entry, and V8's share. Measured, ADR 12. */
+/** Overhead per record: tables and cells, its trie entry, and V8's share. Measured. */
 const INDEX_BYTES = 134;
 
 /** What the indexes need of a record. */

@@ -1,6 +1,6 @@
 /**
  * Builds a trie from the bottom up. No place is searched, no bucket is split, the entries of a bucket are contiguous,
- * and every digest is computed once (ADR 9).
+ * and every digest is computed once.
  */
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import { BUCKET_MAX, WIDTH } from '../merkle.ts';

@@ -1,5 +1,5 @@
 /**
- * Fills a trie with many entries at once (ADR 9). Entries set one by one touch memory at random, and each recomputes
+ * Fills a trie with many entries at once. Entries set one by one touch memory at random, and each recomputes
  * digests that the one before computed. So all of them are collected here, 64 bytes each, and sorted by path before any
  * goes in.
  */

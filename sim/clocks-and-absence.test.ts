@@ -1,4 +1,4 @@
-/** What a sceptical reader broke, each in its smallest world. docs/explanation/findings.md has the list. */
+/** Wrong clocks, long absences and old backups, each in the smallest cluster that shows the effect. */
 import type { WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { Host } from './host.ts';
 import { allIn, haveEqualRoots, startHosts } from './cluster.ts';
