@@ -31,7 +31,7 @@ describe('npm run chaos', () => {
     expect(gate.output).not.toContain('\u001b');
     const latest = path.join(place, 'chaos-results', 'latest');
     expect(readdirSync(latest)).toEqual(expect.arrayContaining(['junit.xml', 'report.html', 'results.json']));
-    expect(readFileSync(path.join(place, 'summary.md'), 'utf8')).toContain(
+    expect(readFileSync(path.join(place, 'summary.txt'), 'utf8')).toContain(
       'passed on 5 simulated nodes, seed 3',
     );
   });
@@ -300,7 +300,7 @@ function start(...args: readonly string[]): ChildProcessByStdio<null, Readable, 
       NODE_OPTIONS: '',
       CI: 'true',
       DOCKER_HOST: `unix://${place}/no-engine`,
-      GITHUB_STEP_SUMMARY: path.join(place, 'summary.md'),
+      GITHUB_STEP_SUMMARY: path.join(place, 'summary.txt'),
     },
     stdio: ['ignore', 'pipe', 'pipe'],
   });

@@ -51,7 +51,7 @@ describe('a patch', () => {
   });
 
   it('is refused if the node stays the same', async () => {
-    await expect(copyTo(newDirectory(), { patch: adding('docs/bug.md') })).rejects.toThrow('changes nothing');
+    await expect(copyTo(newDirectory(), { patch: adding('docs/bug.txt') })).rejects.toThrow('changes nothing');
   });
 });
 

@@ -152,7 +152,7 @@ async function gateOf(
   { CI = '', breaks = [], ...options }: Partial<GateOptions & { CI: string; breaks: string[] }> = {},
 ) {
   const resultsIn = newDirectory();
-  const GITHUB_STEP_SUMMARY = path.join(resultsIn, 'summary.md');
+  const GITHUB_STEP_SUMMARY = path.join(resultsIn, 'summary.txt');
   jest.replaceProperty(process, 'env', { ...process.env, CI, GITHUB_STEP_SUMMARY });
   const write = jest.spyOn(process.stdout, 'write').mockReturnValue(true);
   const entries = Object.entries(scenarios).map(([name, [...attempts]]) => ({

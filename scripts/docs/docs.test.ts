@@ -24,11 +24,27 @@ describe('the checks of the documents', () => {
     expect(goneFiles(Object.keys(files), reader(files))).toEqual(['docs/A.md: old/main.ts is gone']);
   });
 
+  it('find mentions of pages and ADRs that do not exist, in any text file', () => {
+    const files = {
+      'docs/adr/0002-disk.md': '',
+      'docs/A.md': 'ADR 2 and 20',
+      'a.ts': '/** ../docs/A.md, A.md, *.md, https://x.org/B.md, ../old/A.md (ADR\n * 7). */',
+      'b.yml': '# See B.pt-BR.md (ADR 2, 9).',
+      'c.png': '\0 B.md',
+    };
+    expect(goneFiles(Object.keys(files), reader(files))).toEqual([
+      'docs/A.md: ADR 20 is gone',
+      'a.ts: old/A.md is gone',
+      'a.ts: ADR 7 is gone',
+      'b.yml: B.pt-BR.md is gone',
+      'b.yml: ADR 9 is gone',
+    ]);
+  });
+
   it('find folders that the map lacks, and those that are gone', () => {
     const page = '## Map\n\n```\nnode/      a node\n  http/    its API\nold/       gone\n```\n';
     expect(mapProblems(page, ['node/main.ts', 'node/http/app.ts', 'node/lungs/p2p/lung.ts'])).toEqual([
       'the map lacks node/lungs/',
-      'the map lacks node/lungs/p2p/',
       'the map names old/, which is gone',
     ]);
   });
@@ -42,7 +58,11 @@ describe('the checks of the documents', () => {
 
   it('find lines above 120 characters, but not tables and URLs', () => {
     const wide = 'x'.repeat(121);
-    const files = { 'a.ts': `short\n${wide}`, 'b.md': `| ${wide} |\nhttps://${wide}`, 'docs/reference/http.md': wide };
+    const files = {
+      'a.ts': `short\n${wide}`,
+      'b.md': `| ${wide} |\nhttps://${wide}`,
+      'docs/reference/http.md': wide,
+    };
     expect(wideLines(Object.keys(files), reader(files))).toEqual(['a.ts:2: above 120 characters']);
   });
 });

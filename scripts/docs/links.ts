@@ -1,8 +1,13 @@
-/** Finds dead relative links in Markdown, and mentions of source files that no longer exist. */
+/** Finds dead relative links in Markdown, and mentions of files and ADRs that do not exist. */
 import path from 'node:path';
 
 const LINK = /\]\(([^)\s]+)\)/g;
 const SOURCE_FILE = /`(?!x\.)([\w./-]+\.(?:ts|tsx|sh))`/g;
+const PAGE = /(?<![\w./*-])[./]*(\w[\w./-]*\.md)\b/g;
+const ADRS = /\bADRs?[\s*/#]+\d+(?:(?:,| and| to) \d+)*/g;
+const OUTSIDE = /(?:https?:\/|node_modules)\/\S+/g;
+/** Its examples are missing on purpose. */
+const OWN_TEST = 'scripts/docs/docs.test.ts';
 const FENCED = /^```[^]*?^```/gm;
 
 /** @param files paths from the root of the project */
@@ -25,15 +30,26 @@ export function deadLinks(files: readonly string[], read: (file: string) => stri
     });
 }
 
-/** Source files that are named in backticks, by their path or the end of it. `x.ts` stands for any file. */
+/**
+ * Pages and ADRs that any text file mentions, and source files that a page in docs/ names in backticks. A file may be
+ * named by the end of its path. `x.ts` stands for any file. Links are left to `deadLinks`.
+ */
 export function goneFiles(files: readonly string[], read: (file: string) => string): readonly string[] {
-  const isThere = (name: string): boolean => files.some((file) => `/${file}`.endsWith(`/${name}`));
-  return files
-    .filter((file) => /^docs\/.*\.md$/.test(file))
-    .flatMap((file) => {
-      const names = [...read(file).matchAll(SOURCE_FILE)].map(([, name = '']) => name);
-      return [...new Set(names)].filter((name) => !isThere(name)).map((name) => `${file}: ${name} is gone`);
-    });
+  const hasFile = (name: string): boolean => files.some((file) => `/${file}`.endsWith(`/${name}`));
+  const hasAdr = (number: string): boolean =>
+    files.some((file) => file.startsWith(`docs/adr/${number.padStart(4, '0')}-`));
+  return files.flatMap((file) => {
+    const text = read(file).replaceAll(LINK, '').replaceAll(OUTSIDE, '');
+    if (file === OWN_TEST || text.includes('\0')) return [];
+    const patterns = /^docs\/.*\.md$/.test(file) ? [PAGE, SOURCE_FILE] : [PAGE];
+    const names = patterns.flatMap((pattern) => [...text.matchAll(pattern)].map(([, name = '']) => name));
+    const numbers = text.match(ADRS)?.join().match(/\d+/g) ?? [];
+    const gone = new Set([
+      ...names.filter((name) => !hasFile(name)),
+      ...numbers.filter((number) => !hasAdr(number)).map((number) => `ADR ${number}`),
+    ]);
+    return [...gone].map((name) => `${file}: ${name} is gone`);
+  });
 }
 
 export function foldersOf(file: string): readonly string[] {

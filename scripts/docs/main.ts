@@ -3,7 +3,8 @@
  *
  *   - the generated pages are current;
  *   - relative links in Markdown lead to a file and a heading that exist, and so do names of source files;
- *   - the map in docs/explanation/architecture.md names every folder, and no other;
+ *   - every page and ADR that a text file mentions exists;
+ *   - the map in docs/explanation/architecture.md names every folder of the top two levels, and none that is gone;
  *   - log messages that OPERATIONS quotes are in the node's source;
  *   - no line of prose or code is above 120 characters.
  *

@@ -7,6 +7,8 @@
 import { foldersOf } from './links.ts';
 
 const MAP = /^## Map\n[^]*?^```\n([^]*?)^```/m;
+/** Deeper folders may be left out. */
+const LEVELS = 2;
 
 /** @returns folders that the map lacks, and those that it names but that are gone */
 export function mapProblems(page: string, files: readonly string[]): readonly string[] {
@@ -15,7 +17,9 @@ export function mapProblems(page: string, files: readonly string[]): readonly st
   const named = new Set(foldersIn(map));
   const existing = new Set(files.flatMap(foldersOf));
   return [
-    ...[...existing].filter((folder) => !named.has(folder)).map((folder) => `the map lacks ${folder}/`),
+    ...[...existing]
+      .filter((folder) => folder.split('/').length <= LEVELS && !named.has(folder))
+      .map((folder) => `the map lacks ${folder}/`),
     ...[...named]
       .filter((folder) => !existing.has(folder))
       .map((folder) => `the map names ${folder}/, which is gone`),

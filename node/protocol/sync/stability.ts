@@ -1,5 +1,5 @@
 /**
- * Finds the serial up to which a member has everything stored here. Tombstones are collected up to that serial (ADR 36).
+ * Finds the serial up to which a member has everything stored here. Tombstones are collected up to it (ADR 36).
  *
  * Equal roots show it at once. Under steady writes the roots are never equal, and version vectors show it in two steps.
  * First the member has seen all that this node had at some serial. Then this node has seen all that the member had by
