@@ -1,5 +1,5 @@
 name: Aethel chaos lab
-description: Breaks a compose project, proves that each fault took effect, and judges its claims (docs/reference/targets.md)
+description: Breaks a compose project, proves that each fault took effect, and judges its claims (docs/how-to/ci.md)
 inputs:
   target:
     description: the file that describes the project

@@ -1,4 +1,4 @@
-# The chaos lab as a job of GitLab CI (docs/reference/targets.md, "In CI"). Include this file, and extend .aethel-chaos with:
+# The chaos lab as a job of GitLab CI (docs/how-to/ci.md). Include this file, and extend .aethel-chaos with:
 #
 #   AETHEL_LAB_REPOSITORY   where git finds this repository
 #   AETHEL_LAB_COMMIT       which commit of it

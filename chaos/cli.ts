@@ -66,10 +66,7 @@ const OPTIONS = {
   skipControls: new Option('--skip-controls', 'do not play the scenarios on the sound node first'),
   weakened: new Option('--weakened', 'remove the defence from the nodes; each attack must then do harm'),
   key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(KEY_FILE),
-  out: new Option(
-    '--out <path>',
-    `where to write (pack: <run>.evidence.tar.gz; new: resilience${inCheckout('')})`,
-  ),
+  out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; new, explore: resilience)'),
   profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(appended),
   envFile: new Option('--env-file <file>', 'as for docker compose; may be repeated').argParser(appended),
   start: new Option('--no-start', 'guess from the files alone'),
@@ -341,29 +338,17 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   },
 };
 
-const EXITS = `
+export const EXITS = `
 Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen)
             or unsupported, 3 error of the lab or wrong usage, 130 interrupted`;
 
 /** @throws UsageError */
 export function parseCommand(args: readonly string[], randomSeed: () => number): Command {
   let [text, found]: [string, Command | null] = ['', null];
-  const manifest = readFileSync(new URL(IS_PACKAGED ? 'package.json' : '../package.json', import.meta.url));
-  const program = new Program(PROGRAM)
-    .version((JSON.parse(String(manifest)) as { readonly version: string }).version)
-    .addHelpText('afterAll', EXITS)
-    .configureOutput({ writeOut: (more) => (text += more), writeErr: () => undefined })
-    .exitOverride();
-  for (const [usage, { says, needsCheckout, options = [], read }] of Object.entries(COMMANDS)) {
-    if (IS_PACKAGED && needsCheckout) continue;
-    const command = program.command(usage).description(says);
-    for (const name of options)
-      if (!IS_PACKAGED || !OF_THE_LATTICE.includes(name)) command.addOption(OPTIONS[name]);
-    command.action(() => {
-      const given = command.opts<Given>();
-      found = read(given, command.args, given.seed ?? randomSeed());
-    });
-  }
+  const program = programOf(
+    (more) => (text += more),
+    (read, given, words) => (found = read(given, words, given.seed ?? randomSeed())),
+  );
   // Commander's own default command would take a mistyped command for an argument of the gate.
   const isGate = /^-(?!(h|-help|V|-version)$)/.test(args[0] ?? '-');
   try {
@@ -375,6 +360,27 @@ export function parseCommand(args: readonly string[], randomSeed: () => number):
     if (error.exitCode !== 0) refuse(error.message.replace(/^error: /, '').replaceAll('\n', ' '));
   }
   return found ?? { command: 'help', text };
+}
+
+/** All commands with their options. The reference page is generated from it. */
+export function programOf(
+  writeOut: (help: string) => void = () => undefined,
+  onCommand?: (read: Definition['read'], given: Given, args: readonly string[]) => void,
+): Program {
+  const manifest = readFileSync(new URL(IS_PACKAGED ? 'package.json' : '../package.json', import.meta.url));
+  const program = new Program(PROGRAM)
+    .version((JSON.parse(String(manifest)) as { readonly version: string }).version)
+    .addHelpText('afterAll', EXITS)
+    .configureOutput({ writeOut, writeErr: () => undefined })
+    .exitOverride();
+  for (const [usage, { says, needsCheckout, options = [], read }] of Object.entries(COMMANDS)) {
+    if (IS_PACKAGED && needsCheckout) continue;
+    const command = program.command(usage).description(says);
+    for (const name of options)
+      if (!IS_PACKAGED || !OF_THE_LATTICE.includes(name)) command.addOption(OPTIONS[name]);
+    command.action(() => onCommand?.(read, command.opts<Given>(), command.args));
+  }
+  return program;
 }
 
 function runOf(given: Given, seed: number): Choices {

@@ -12,8 +12,6 @@ class InconclusiveError extends Error {
   override readonly name = 'InconclusiveError';
 }
 
-const MODE_LIMIT_MS = 30_000;
-
 /** Finishes the lab. All claims hold, all faults are proven, and no node has ended by itself. */
 export async function assertPasses(lab: Lab): Promise<void> {
   const outcome = await lab.finish();
@@ -54,7 +52,7 @@ export function assertConverges(lab: Lab): Promise<void> {
 }
 
 /** Waits until this node of the lattice reports the mode. A failure finishes the lab, so that there is a report. */
-export async function assertReachesMode(node: LabNode, mode: Mode, limitMs = MODE_LIMIT_MS): Promise<void> {
+export async function assertReachesMode(node: LabNode, mode: Mode, limitMs = 30_000): Promise<void> {
   const last = await node.mode({ waitFor: mode, limitMs });
   if (last === mode) return;
   const line = `${node.name} did not reach ${mode} within ${limitMs} ms; it reports ${last ?? 'nothing'}`;

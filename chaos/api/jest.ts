@@ -13,7 +13,7 @@ import {
 import { LabProcess } from './lab-process.ts';
 import type { Mode } from './types.ts';
 
-/** ./checks.ts describes each. */
+/** `import 'aethel-chaos/jest'` adds these to `expect`. Await each. `toPass` is `assertPasses`, and so on. */
 export interface LabMatchers {
   toPass(): Promise<void>;
   toHold(claim: string): Promise<void>;

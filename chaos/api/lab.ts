@@ -44,6 +44,7 @@ export interface Fault extends AsyncDisposable {
 /** A started container of testcontainers, or the id of any container that runs. */
 type Container = { getId(): string } | string;
 
+/** A running system with its clients. The static methods return a builder, whose `start` returns the lab. */
 export class Lab implements AsyncDisposable {
   /**
    * A copy of this compose project. Unless `use` names its services, the lab starts it once to observe it.

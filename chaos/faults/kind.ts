@@ -1,6 +1,6 @@
 /**
  * What a kind of fault is. Each file in ./kinds holds one; ./registry.ts lists them. Everything that lists faults (the
- * schema of a schedule, the trials, the doctor, the table in docs/explanation/lab.md, the checkers' excuses) reads it from here.
+ * schema of a schedule, the trials, the doctor, docs/reference/faults.md, the checkers' excuses) reads it from here.
  */
 import type { z } from 'zod';
 import type { Fault } from '../kernel/fault.ts';

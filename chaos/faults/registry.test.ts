@@ -1,8 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { sayKnown } from '../kernel/messages/message.ts';
 import { isolate } from './grudges.ts';
 import { FaultSpec, KINDS, namedBy, trialsFor } from './registry.ts';
-import { faultTable } from './table.ts';
 
 const PARTITION = {
   kind: 'partition',
@@ -46,9 +44,5 @@ describe('the registry of faults', () => {
 
   it('has a label for every kind, which reports show', () => {
     expect([...KINDS.keys()].filter((kind) => sayKnown(`fault.${kind}`) === null)).toEqual([]);
-  });
-
-  it('is the table of docs/explanation/lab.md', () => {
-    expect(readFileSync('docs/explanation/lab.md', 'utf8')).toContain(faultTable());
   });
 });

@@ -18,7 +18,7 @@ afterAll(() => rmSync(directory, { recursive: true }));
 
 describe('a scenario file', () => {
   it('of the manual cuts the cluster in two, and freezes a node meanwhile', () => {
-    const manual = readFileSync(new URL('../../docs/explanation/lab.md', import.meta.url), 'utf8');
+    const manual = readFileSync(new URL('../../docs/reference/scenarios.md', import.meta.url), 'utf8');
     const scenario = read(/```yaml\n(name: frozen-half[^`]*)```/.exec(manual)?.[1] ?? '');
     expect(stepsOf(scenario)).toMatchObject([
       { at: 500, holdMs: 6_000, spec: { kind: 'partition' } },

@@ -1,7 +1,7 @@
 /**
  * A scenario as a file in YAML or JSON, for any target: its steps, and what must hold.
  *
- * @see docs/explanation/lab.md, "Adding a scenario"
+ * @see docs/reference/scenarios.md
  */
 import { z } from 'zod';
 import type { Claims, Properties } from '../history/properties.ts';

@@ -12,7 +12,7 @@ export interface Call {
 
 /**
  * What a module exports as its default. A write resolves with true if it was acknowledged, and with false only if it is
- * certain that nothing was written. In every other case it rejects, and the judges assume that it may have happened.
+ * certain that nothing was written. In every other case it rejects, and checkers assume that it may have happened.
  */
 export interface Adapter {
   /** @returns null if the key has no value */

@@ -1,6 +1,8 @@
 /**
  * A target is a file that describes somebody's compose project to the lab: which services may be struck, their ports,
- * how to ask them, what they claim, and which experiments make up their gate. docs/reference/targets.md explains every field.
+ * how to ask them, what they claim, and which experiments make up their gate.
+ *
+ * @see docs/reference/targets.md
  */
 import path from 'node:path';
 import { z } from 'zod';

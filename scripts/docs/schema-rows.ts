@@ -29,7 +29,7 @@ function nestedRows(schema: Schema, name: string): readonly (readonly string[])[
   return rowsOf(schema, `${name}.`);
 }
 
-function typeOf(schema: Schema): string {
+export function typeOf(schema: Schema): string {
   if (schema.const !== undefined) return `\`${JSON.stringify(schema.const)}\``;
   if (schema.enum !== undefined)
     return schema.enum.map((value) => `\`${JSON.stringify(value)}\``).join(' or ');
