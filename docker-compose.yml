@@ -2,7 +2,7 @@
 #
 # The replicas find each other by the service's DNS name. Each keeps its state in its own slot of one shared volume.
 # Ports 8000-8019 are published on 127.0.0.1 only.
-# `down`, `up`, scaling and new images keep the state; `down -v` deletes it (docs/OPERATIONS.md, "What keeps your
+# `down`, `up`, scaling and new images keep the state; `down -v` deletes it (docs/how-to/run.md, "What keeps your
 # data"). Compose names the project after this directory. Two checkouts whose directories have the same name need -p or
 # COMPOSE_PROJECT_NAME.
 #
@@ -28,7 +28,7 @@ x-hardened: &hardened
 services:
   # Creates the cluster key and the API token at the first start and keeps them in a volume, so no secret is committed
   # or prepared by hand. If AETHEL_API_TOKEN is set, that is the token from then on.
-  # To change it, run: docker compose run --rm init key add (docs/OPERATIONS.md, "Changing the cluster key")
+  # To change it, run: docker compose run --rm init key add (docs/how-to/secure.md, "Changing the cluster key")
   init:
     <<: [*image, *hardened]
     command: ['keygen', '--out', '/run/aethel/cluster.key', '--api-token', '/run/aethel/api.token']

@@ -1,4 +1,4 @@
-# TLS for the API, with a private authority (docs/OPERATIONS.md, "TLS"):
+# TLS for the API, with a private authority (docs/how-to/secure.md, "TLS"):
 #
 #   docker compose -f docker-compose.yml -f compose/tls.yml up --build --scale node=5
 #   docker compose exec node cat /run/aethel/ca.pem > ca.pem

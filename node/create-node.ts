@@ -6,8 +6,8 @@
  *     await fetch(`${node.url}/api/lattice/state/hello`);
  *     await node.stop();
  *
- * It takes the settings of docs/OPERATIONS.md from here only, not from the environment, and handles no signals. Once it
- * has stopped, another one can be created for the same state directory.
+ * It takes its settings (docs/reference/settings.md) from here only, not from the environment, and handles no signals.
+ * Once it has stopped, another one can be created for the same state directory.
  */
 import { DEFAULT_ENV_FILE, loadConfig } from './config/config.ts';
 import { disk } from './config/exposure.ts';

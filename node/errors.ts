@@ -6,7 +6,7 @@
  */
 import type { Problem } from './http/schemas.ts';
 
-/** Exit codes of the process, by kind of failure. Listed in docs/OPERATIONS.md. */
+/** Exit codes of the process, by kind of failure. cli/program.ts describes them. */
 export const EXIT = {
   ok: 0,
   crash: 1,
@@ -157,7 +157,7 @@ export class StorageFormatError extends StartError {
       `${facts.dir} holds a store of format "${facts.found}"; this program reads "${facts.known}". ` +
         'To carry keys and values over, start the version that wrote it and run "aethel list --json > FILE". ' +
         'Then start this version on an empty directory or volume and run "aethel import FILE". ' +
-        'See "Upgrades" in docs/OPERATIONS.md',
+        'See "Upgrades" in docs/how-to/run.md',
     );
   }
 }

@@ -1,4 +1,4 @@
-# What an operator should be told. docs/OPERATIONS.md, "Alerts", says what to do about each.
+# What an operator should be told. `npm run docs` lists these alerts in docs/reference/metrics.md.
 #
 # `promtool test rules compose/observability/alerts.test.yml` plays each of them.
 groups:

@@ -29,7 +29,7 @@ api:
   # A Secret with tls.crt and tls.key, and with ca.crt for the ServiceMonitor. Clients must then use https://.
   tlsSecretName: ''
 
-# Further settings of docs/OPERATIONS.md, for example AETHEL_LOG_LEVEL: debug. No secrets.
+# Further settings of docs/reference/settings.md, for example AETHEL_LOG_LEVEL: debug. No secrets.
 settings: {}
 
 # Kubernetes does not let you change these two after the installation.

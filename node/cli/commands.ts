@@ -18,7 +18,7 @@ export function commandsWith(start: () => Promise<void>): readonly Command[] {
     {
       name: 'start',
       summary: 'start a node (the default without a command)',
-      help: 'The node is configured by AETHEL_… in the environment and the .env file, see docs/OPERATIONS.md.',
+      help: 'The node is configured by AETHEL_… in the environment and the .env file, see docs/reference/settings.md.',
       isPlain: true,
       run: async () => {
         await start();

@@ -1,17 +1,22 @@
 /** Makes the argument parser from the table of commands, and gives each command its arguments as a `Call`. */
 import { Command as Parser } from 'commander';
+import { EXIT } from '../errors.ts';
 import type { Call, Command } from './command.ts';
 import { clientOf, TARGET_OPTIONS } from './target.ts';
 
 const JSON_OPTION: readonly [string, string] = ['--json', 'print JSON'];
 
-const EXIT_CODES = `
-Exit codes:
-  0  done, or yes               4  start: the HTTP port is taken
-  1  crashed                    5  the node does not answer
-  2  arguments or settings      6  the node refused
-  3  a file, store or identity  7  the answer is no: no value, not ready
-  130  interrupted by a signal`;
+/** The exit codes, as `--help` and the reference show them. */
+export const EXIT_CODES = `Exit codes:
+  ${EXIT.ok}    done, or yes
+  ${EXIT.crash}    crashed, or a node could not stop within 5 s
+  ${EXIT.config}    wrong arguments or settings, or too few file descriptors
+  ${EXIT.store}    a file, the store or the identity cannot be used
+  ${EXIT.listen}    start: the HTTP port is taken
+  ${EXIT.unreachable}    the node does not answer
+  ${EXIT.refused}    the node refused
+  ${EXIT.no}    the answer is no: no value, not ready, or a check found a problem
+  ${EXIT.interrupted}  interrupted by a signal`;
 
 /** @param run runs the command that the arguments name */
 export function parserOf(
@@ -20,7 +25,7 @@ export function parserOf(
 ): Parser {
   const top = strict(new Parser('aethel'))
     .description('A node of Aethel Lattice, and the commands to use and operate it.')
-    .addHelpText('after', `${EXIT_CODES}\n\n\`aethel <command> --help\` has details and examples.`);
+    .addHelpText('after', `\n${EXIT_CODES}\n\n\`aethel <command> --help\` has details and examples.`);
   const groups = new Map<string, Parser>();
   for (const command of commands) {
     const words = command.name.split(' ');
@@ -87,6 +92,6 @@ function callOf(parser: Parser): Call {
   };
 }
 
-function sentence(summary: string): string {
+export function sentence(summary: string): string {
   return `${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`;
 }

@@ -5,7 +5,7 @@ import { ConditionWatch } from '../observe/condition-watch.ts';
 import { checksOf, type CheckedParts } from './conditions.ts';
 
 it('the manual names every condition', () => {
-  const manual = readFileSync(new URL('../../docs/OPERATIONS.md', import.meta.url), 'utf8');
+  const manual = readFileSync(new URL('../../docs/how-to/monitor.md', import.meta.url), 'utf8');
   expect(checksOf({} as CheckedParts).filter(({ name }) => !manual.includes(`\`${name}\``))).toEqual([]);
 });
 

@@ -1,6 +1,6 @@
 /**
  * Everything that can be wrong with a running node, each with its remedy. This one table feeds `/ready`, the status,
- * the log, the metrics and `aethel doctor`. OPERATIONS.md, "Health", lists the names.
+ * the log, the metrics and `aethel doctor`. docs/how-to/monitor.md lists the names.
  */
 import type { Config } from '../config/config.ts';
 import { expiring, notValid } from '../config/tls.ts';
@@ -57,7 +57,7 @@ function reasonsOf({
     {
       name: 'healing',
       find: () => prefixed('healing', storeRepair.reason),
-      remedy: 'Wait until the members have returned what was lost. See OPERATIONS.md, "Damage and loss".',
+      remedy: 'Wait until the members have returned what was lost. See docs/how-to/recover.md.',
     },
     {
       name: 'store',

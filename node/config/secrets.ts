@@ -26,8 +26,8 @@ export interface Secret {
   readonly accepted: Uint8Array | null;
 }
 
-const SECRET_BYTES_MIN = 16;
-const SECRET_BYTES_MAX = 1024;
+export const SECRET_BYTES_MIN = 16;
+export const SECRET_BYTES_MAX = 1024;
 const MAKE_ONE = '`openssl rand -hex 32` makes a good one';
 
 export function isSecret(name: string): boolean {

@@ -1,4 +1,4 @@
-/** Parsers for the values of settings. Each takes text and returns the value or a problem. */
+/** Parsers for the values of settings. Each takes text and returns the value or a problem, and describes its range. */
 import { isIPv4, isIPv6 } from 'node:net';
 import * as z from 'zod';
 import { codeOf } from '../errors.ts';
@@ -43,39 +43,45 @@ export function choice<const T extends string>(options: readonly T[]) {
 
 /** Values separated by commas or white space; duplicates count once. */
 export function list(parse: (item: string) => string | null, problem: string) {
-  return z.string().transform((value, context) => {
-    const items = value.split(/[\s,]+/).filter((item) => item !== '');
-    if (items.length > LIST_MAX) {
-      context.issues.push({
-        code: 'custom',
-        message: `has ${items.length} entries, at most ${LIST_MAX}`,
-        input: value,
-      });
-      return z.NEVER;
-    }
-    const good = items.map(parse);
-    const bad = items.filter((_, i) => good[i] === null);
-    if (bad.length > 0) {
-      const shown = shownItems(bad, value);
-      context.issues.push({ code: 'custom', message: `${problem} (not ${shown})`, input: value });
-      return z.NEVER;
-    }
-    return [...new Set(good.filter((item) => item !== null))];
-  });
+  return z
+    .string()
+    .transform((value, context) => {
+      const items = value.split(/[\s,]+/).filter((item) => item !== '');
+      if (items.length > LIST_MAX) {
+        context.issues.push({
+          code: 'custom',
+          message: `has ${items.length} entries, at most ${LIST_MAX}`,
+          input: value,
+        });
+        return z.NEVER;
+      }
+      const good = items.map(parse);
+      const bad = items.filter((_, i) => good[i] === null);
+      if (bad.length > 0) {
+        const shown = shownItems(bad, value);
+        context.issues.push({ code: 'custom', message: `${problem} (not ${shown})`, input: value });
+        return z.NEVER;
+      }
+      return [...new Set(good.filter((item) => item !== null))];
+    })
+    .describe(problem);
 }
 
 /** A zod schema from a function that gets the trimmed text, and returns null if it is invalid. */
 export function parsed<T>(parse: (value: string) => T | null, problem: string) {
-  return z.string().transform((value, context): T => {
-    const result = parse(value.trim());
-    if (result !== null) return result;
-    context.issues.push({
-      code: 'custom',
-      message: `${problem} (is ${JSON.stringify(clip(value))})`,
-      input: value,
-    });
-    return z.NEVER;
-  });
+  return z
+    .string()
+    .transform((value, context): T => {
+      const result = parse(value.trim());
+      if (result !== null) return result;
+      context.issues.push({
+        code: 'custom',
+        message: `${problem} (is ${JSON.stringify(clip(value))})`,
+        input: value,
+      });
+      return z.NEVER;
+    })
+    .describe(problem);
 }
 
 /** An IP address or a host name, without a final dot; null: neither. */

@@ -1,10 +1,10 @@
-/** The settings of a node with their parsers and defaults. docs/OPERATIONS.md describes them for operators. */
+/** The settings of a node with their parsers, defaults and descriptions: the source of docs/reference/settings.md. */
 import * as z from 'zod';
 import { isNodeId } from '../protocol/ids.ts';
 import { ZONE_NAME } from '../protocol/members/zones.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
 import { DEFAULT_TOPIC } from './scope.ts';
-import { SECRETS } from './secrets.ts';
+import { SECRETS, type SecretName } from './secrets.ts';
 import {
   baseUrlOf,
   bootstrapAddressOf,
@@ -36,85 +36,170 @@ export const Variables = z.object({
   AETHEL_NODE_NAME: text(
     /^[A-Za-z0-9][A-Za-z0-9._-]{0,252}$/,
     'must be 1–253 letters, digits, dots and dashes, like a host name',
-  ).optional(),
-  /** loopback is the safe default; the container image sets 0.0.0.0 */
-  AETHEL_HTTP_HOST: parsed(hostOf, 'must be an IP address or a host name').default('127.0.0.1'),
-  AETHEL_HTTP_PORT: integer(0, 65_535).default(8000),
-  AETHEL_P2P_ENABLED: flag().default(true),
-  AETHEL_P2P_LISTEN: list(listenAddressOf, 'must be multiaddrs like /ip4/0.0.0.0/tcp/9000').default([
-    '/ip4/0.0.0.0/tcp/9000',
-  ]),
-  AETHEL_P2P_TOPIC: text(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters').default(
-    DEFAULT_TOPIC,
-  ),
-  /** separates clusters that share a key and a topic */
-  AETHEL_CLUSTER_NAME: text(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters').optional(),
+  )
+    .optional()
+    .describe('The name of the node in its log and status. The default is the host name.'),
+  AETHEL_HTTP_HOST: parsed(hostOf, 'must be an IP address or a host name')
+    .default('127.0.0.1')
+    .describe('Where the node listens for HTTP. The container image sets 0.0.0.0.'),
+  AETHEL_HTTP_PORT: integer(0, 65_535)
+    .default(8000)
+    .describe('The port for clients and for the HTTP lung. 0 takes any free port.'),
+  AETHEL_P2P_ENABLED: flag().default(true).describe('Without P2P, the node uses only HTTP.'),
+  AETHEL_P2P_LISTEN: list(listenAddressOf, 'must be multiaddrs like /ip4/0.0.0.0/tcp/9000')
+    .default(['/ip4/0.0.0.0/tcp/9000'])
+    .describe('Where the node listens for P2P.'),
+  AETHEL_P2P_TOPIC: text(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters')
+    .default(DEFAULT_TOPIC)
+    .describe('The gossip topic. Nodes with different topics exchange no data, not even over HTTP.'),
+  AETHEL_CLUSTER_NAME: text(/^[\x21-\x7e]{1,128}$/, 'must be 1–128 visible ASCII characters')
+    .optional()
+    .describe('Separates clusters that share a key. It must be the same on all members.'),
   AETHEL_P2P_BOOTSTRAP: list(
     bootstrapAddressOf,
     'must be multiaddrs like /ip4/192.0.2.1/tcp/9000/p2p/12D3KooW… or /dns4/node/tcp/9000',
-  ).default([]),
+  )
+    .default([])
+    .describe('The P2P addresses of other members. One is enough.'),
   /** ms; unbundled libp2p starts in 0.7–1.3 s on the reference machine, and a busy machine needs more */
-  AETHEL_P2P_START_TIMEOUT_MS: integer(100, 120_000).default(5000),
-  AETHEL_LATTICE_NODES: list(baseUrlOf, 'must be URLs like http://192.0.2.1:8000, without a path').default(
-    [],
-  ),
-  AETHEL_DISCOVERY_DNS: parsed(dnsNameOf, 'must be a host name').optional(),
-  AETHEL_STATE_DIR: path().default('./.aethel/state'),
-  /** a directory that replicas share; each takes one slot of it */
-  AETHEL_STATE_SLOTS: path().optional(),
-  /** the default follows from the memory of the machine or its container, see memory.ts */
-  AETHEL_STATE_BYTES_MAX: integer(65_536, 10 ** 14).optional(),
-  /** space that the records may take in the store; default: limited only by the disk */
-  AETHEL_STORE_BYTES_MAX: integer(65_536, 10 ** 15).optional(),
-  /** memory that the process may take; default: the memory of the machine or its container */
-  AETHEL_MEMORY_MAX: integer(134_217_728, 10 ** 14).optional(),
-  AETHEL_API_INSECURE: flag().default(false),
-  /** tokens with rights of their own, see token-file.ts */
-  AETHEL_API_TOKENS_FILE: path().optional(),
-  /** PEM files, see tls.ts */
-  AETHEL_TLS_CERT_FILE: path().optional(),
-  AETHEL_TLS_KEY_FILE: path().optional(),
-  AETHEL_TLS_CLIENT_CA_FILE: path().optional(),
-  /** default: token where there is a file of tokens, else open */
-  AETHEL_API_READS: choice(['open', 'token']).optional(),
-  /** default: as AETHEL_API_READS */
-  AETHEL_API_METRICS: choice(['open', 'token']).optional(),
-  AETHEL_HTTP_NAMES: list((name) => (name === '*' ? name : hostOf(name)), 'must be host names, or *').default(
-    [],
-  ),
+  AETHEL_P2P_START_TIMEOUT_MS: integer(100, 120_000)
+    .default(5000)
+    .describe('If P2P takes longer to start, the node works with HTTP alone and keeps trying.'),
+  AETHEL_LATTICE_NODES: list(baseUrlOf, 'must be URLs like http://192.0.2.1:8000, without a path')
+    .default([])
+    .describe('The URLs of other members. One is enough.'),
+  AETHEL_DISCOVERY_DNS: parsed(dnsNameOf, 'must be a host name')
+    .optional()
+    .describe('A name that resolves to the members. They must use the same two ports as this node.'),
+  AETHEL_STATE_DIR: path()
+    .default('./.aethel/state')
+    .describe('The directory for identity and data. Its file system must support file locks.'),
+  AETHEL_STATE_SLOTS: path()
+    .optional()
+    .describe('Replaces `AETHEL_STATE_DIR` for replicas that share a directory. Each locks one slot in it.'),
+  AETHEL_STATE_BYTES_MAX: integer(65_536, 10 ** 14)
+    .optional()
+    .describe(
+      'The memory that records may take. Each takes about 234 bytes plus its value; values above about 550 ' +
+        'bytes stay on disk. The default is (`AETHEL_MEMORY_MAX` − 256 MiB) / 2, and at least 16 MiB.',
+    ),
+  AETHEL_STORE_BYTES_MAX: integer(65_536, 10 ** 15)
+    .optional()
+    .describe('The disk space that records may take. By default, only the disk limits it.'),
+  AETHEL_MEMORY_MAX: integer(134_217_728, 10 ** 14)
+    .optional()
+    .describe(
+      'The bytes of memory from which the node derives its limits and caches. The memory of the machine or ' +
+        'container is both the default and the most that has an effect.',
+    ),
+  AETHEL_API_INSECURE: flag()
+    .default(false)
+    .describe(
+      'Lets every client write if no token is configured. Otherwise only clients on the loopback may; the host ' +
+        'of a container is not among them.',
+    ),
+  AETHEL_API_TOKENS_FILE: path().optional().describe('Tokens with roles, as `aethel token add` writes them.'),
+  AETHEL_TLS_CERT_FILE: path()
+    .optional()
+    .describe('A PEM certificate chain. With it, clients use HTTPS on the HTTP port.'),
+  AETHEL_TLS_KEY_FILE: path().optional().describe('The PEM private key of that certificate.'),
+  AETHEL_TLS_CLIENT_CA_FILE: path()
+    .optional()
+    .describe('If set, TLS clients need a certificate that this authority signed.'),
+  AETHEL_API_READS: choice(['open', 'token'])
+    .optional()
+    .describe(
+      'Whether reads need a token. The default is `token` with `AETHEL_API_TOKENS_FILE`, otherwise `open`. ' +
+        "`/health`, `/ready` and the API's documents always stay open.",
+    ),
+  AETHEL_API_METRICS: choice(['open', 'token'])
+    .optional()
+    .describe('Whether `/metrics` needs a token. The default follows `AETHEL_API_READS`.'),
+  AETHEL_HTTP_NAMES: list((name) => (name === '*' ? name : hostOf(name)), 'must be host names, or *')
+    .default([])
+    .describe(
+      'Allowed `Host` headers, against DNS rebinding: a read without a token gets 421 under any other name. IP ' +
+        'addresses, names without a dot and private names (`.internal`, `.local`, `.svc`) are always allowed.',
+    ),
   /** ms; with 250 and a suspicion of 1000 a black hole is noticed in 1.01–1.05 s, without false alarms (measured) */
-  AETHEL_HEARTBEAT_INTERVAL_MS: integer(20, 60_000).default(250),
-  AETHEL_SUSPICION_MS: integer(50, 600_000).default(1000),
-  AETHEL_HTTP_POLL_INTERVAL_MS: integer(50, 3_600_000).default(10_000),
-  /**
-   * ms; must exceed the longest partition that the cluster should survive. A silence below ten seconds could be a
-   * restart
-   */
-  AETHEL_MEMBER_ABSENCE_MS: integer(10_000, 999_999_999).default(604_800_000),
-  /** only certificates signed by this key decide membership */
+  AETHEL_HEARTBEAT_INTERVAL_MS: integer(20, 60_000)
+    .default(250)
+    .describe('The time between P2P heartbeats. It must be below half of `AETHEL_SUSPICION_MS`.'),
+  AETHEL_SUSPICION_MS: integer(50, 600_000)
+    .default(1000)
+    .describe(
+      'A P2P link that is silent for this long counts as dead. Raising it delays the change to HTTP.',
+    ),
+  AETHEL_HTTP_POLL_INTERVAL_MS: integer(50, 3_600_000)
+    .default(10_000)
+    .describe('How often two peers compare roots over HTTP while gossip works between them.'),
+  /** a silence below ten seconds could be a restart */
+  AETHEL_MEMBER_ABSENCE_MS: integer(10_000, 999_999_999)
+    .default(604_800_000)
+    .describe(
+      'A member that is silent for this long stops counting for `w=`. It must exceed the longest partition that ' +
+        'you expect: after it, both sides accept `w=majority`.',
+    ),
   AETHEL_OPERATOR_KEY: parsed(
     (name) => (isNodeId(name) ? name : null),
     'must be a peer id, as `operator init` prints it',
-  ).optional(),
+  )
+    .optional()
+    .describe('If set, only nodes that this operator admits are members. It must be the same on all nodes.'),
   /** as many as a store remembers, see contact/options.ts */
-  AETHEL_MEMBERS_MAX: integer(1, 4_096).default(4_096),
-  /** larger lattices keep bounded views, see contact/view.ts. Up to nine members all watch each other anyway */
-  AETHEL_FULL_MESH_MAX: integer(9, 4_096).default(16),
-  /** the site of this node, see protocol/members/zones.ts */
+  AETHEL_MEMBERS_MAX: integer(1, 4_096)
+    .default(4_096)
+    .describe(
+      'The size of the member list, unreachable members included. Further nodes replicate, but do not count for ' +
+        '`w=`. It does not apply with an operator.',
+    ),
+  /** up to nine members all watch each other anyway, see contact/view.ts */
+  AETHEL_FULL_MESH_MAX: integer(9, 4_096)
+    .default(16)
+    .describe(
+      'Up to this many members, every node links with every other; above it, with about six. It must be the ' +
+        'same on all nodes.',
+    ),
   AETHEL_ZONE: text(
     ZONE_NAME,
     'must be 1–63 letters, digits, dots, dashes and underscores, with a letter or digit at both ends',
-  ).optional(),
-  AETHEL_LOG_LEVEL: choice(['error', 'warn', 'info', 'debug']).default('info'),
-  AETHEL_LOG_FORMAT: choice(['pretty', 'json']).default('pretty'),
-  AETHEL_LOG_FILE: path().optional(),
-  /** 100 MiB, as etcd's; 0: never rotated */
-  AETHEL_LOG_FILE_BYTES_MAX: integer(0, Number.MAX_SAFE_INTEGER).default(104_857_600),
-  /** where traces go, see observe/traces.ts */
-  AETHEL_TRACES_URL: parsed(baseUrlOf, 'must be a URL like http://collector:4318, without a path').optional(),
-  /** percentage of records that are traced */
-  AETHEL_TRACES_PERCENT: integer(0, 100).default(1),
+  )
+    .optional()
+    .describe('The site, room or rack of this node, for `w=zones:N`.'),
+  AETHEL_LOG_LEVEL: choice(['error', 'warn', 'info', 'debug'])
+    .default('info')
+    .describe('The least severe level that is logged.'),
+  AETHEL_LOG_FORMAT: choice(['pretty', 'json'])
+    .default('pretty')
+    .describe('Lines for people, or one JSON object per line.'),
+  AETHEL_LOG_FILE: path()
+    .optional()
+    .describe('A file that gets the log in addition to standard output. Each node needs its own.'),
+  /** 100 MiB, as etcd's */
+  AETHEL_LOG_FILE_BYTES_MAX: integer(0, Number.MAX_SAFE_INTEGER)
+    .default(104_857_600)
+    .describe('At this size, the log file replaces `NAME.old`. 0 leaves rotation to another program.'),
+  AETHEL_TRACES_URL: parsed(baseUrlOf, 'must be a URL like http://collector:4318, without a path')
+    .optional()
+    .describe('An OpenTelemetry collector that receives traces over OTLP/HTTP.'),
+  AETHEL_TRACES_PERCENT: integer(0, 100)
+    .default(1)
+    .describe('The share of writes that are traced. Use the same value on all nodes.'),
 });
+
+/** Descriptions of the settings that other modules parse. */
+export const OTHER_VARIABLES: Readonly<
+  Record<SecretName | (typeof PROXY_VARIABLES)[number] | 'AETHEL_ENV_FILE', string>
+> = {
+  AETHEL_CLUSTER_KEY: 'Required. The secret that all members share; `aethel keygen` creates one.',
+  AETHEL_CLUSTER_KEY_ACCEPTED: 'A second key that members may use while the cluster key changes.',
+  AETHEL_API_TOKEN: 'A bearer token that allows everything.',
+  AETHEL_ENV_FILE: 'The file to read instead of `.env`. Set it in the environment.',
+  HTTP_PROXY: 'The proxy for peers with `http://` URLs. It may contain `user:password@`.',
+  HTTPS_PROXY: 'The proxy that tunnels to peers with `https://` URLs.',
+  NO_PROXY:
+    'Peers to reach directly: `host`, `host:port`, `.domain`, `10.0.0.1-10.0.0.9`, `10.0.0.0/8` or `*`.',
+};
 
 /** Every setting of the node. */
 export const KNOWN = [

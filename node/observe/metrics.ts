@@ -49,7 +49,7 @@ const STEP_BUCKETS = [0.000_01, 0.000_05, 0.000_1, 0.000_5, 0.001, 0.005, 0.01, 
 const COMMIT_BUCKETS = [0.000_25, 0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2];
 const EXCHANGE_BUCKETS = [0.001, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 5];
 
-/** The metrics of one node. docs/OPERATIONS.md lists them; their names are a contract. */
+/** The metrics of one node. docs/reference/metrics.md lists them; their names are a contract. */
 export class NodeMetrics {
   readonly #registry = new Registry();
   readonly #modules: MetricsModules;
@@ -294,6 +294,11 @@ export class NodeMetrics {
     for (const { sink, reason, lines } of this.#modules.dropped?.() ?? [])
       this.#logLines.inc({ sink, reason }, lines);
     return this.#registry.metrics();
+  }
+
+  /** All registered metrics. prom-client's types omit `labelNames`, and call `type` a number. */
+  definitions(): readonly object[] {
+    return this.#registry.getMetricsAsArray();
   }
 
   #readStatus(): void {

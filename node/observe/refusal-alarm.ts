@@ -11,7 +11,7 @@ const QUIET_MS = 600_000;
 
 export const REFUSALS_HINT =
   'a node that keeps trying to connect has another cluster key, topic or cluster name, and is refused. If it is ' +
-  'a member, give it the settings of this node, or see "Changing the cluster key" in docs/OPERATIONS.md';
+  'a member, give it the settings of this node, or see "Changing the cluster key" in docs/how-to/secure.md';
 
 /** Fires after three refused peers within a minute, at most once in ten minutes. */
 export class RefusalAlarm {

@@ -7,7 +7,7 @@ import type { Slot } from './slots.ts';
 
 /** The first `up` creates the key and all slots within minutes, in any order. Anything older was there before. */
 const OLD_MS = 5 * 60_000;
-const ADVICE = 'see "What keeps your data" in docs/OPERATIONS.md';
+const ADVICE = 'see "What keeps your data" in docs/how-to/run.md';
 
 interface Report {
   readonly level: 'info' | 'warn';

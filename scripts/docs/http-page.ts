@@ -1,6 +1,7 @@
 /** docs/reference/http.md: the OpenAPI document of the node as a page for people. */
 import { inlinedDocument } from '../../node/http/openapi/document.ts';
 import { anchorOf } from './links.ts';
+import { page, table } from './markdown.ts';
 import { describe, rowsOf, type Schema } from './schema-rows.ts';
 
 interface Body {
@@ -26,10 +27,8 @@ interface Call {
   readonly operation: Operation;
 }
 
-const HEAD = `# HTTP API
-
-\`npm run docs\` writes this page from the OpenAPI document, which every node serves at \`GET /openapi.json\`.
-For behaviour beyond single calls, see [OPERATIONS.md](OPERATIONS.md#writes-and-retries).
+const HEAD = `This page shows the OpenAPI document, which every node serves at \`GET /openapi.json\`.
+For behaviour beyond single calls, see [Consistency and durability](../explanation/consistency.md).
 
 Answers are JSON. Success has \`"success": true\`. A failure is \`application/problem+json\` (RFC 9457) with
 \`"success": false\`, \`type\`, \`title\`, \`status\`, \`detail\` and \`help\`.
@@ -48,14 +47,13 @@ export function httpPage(): string {
     `[\`${name}\`](#${anchorOf(name)})`,
     operation.summary,
   ]);
-  return [
+  return page('HTTP API', [
     HEAD,
     table(['call', ''], overview),
     'Any call may also be answered with:',
     table(['status', ''], common),
     ...calls.flatMap((call) => sectionOf(call, new Set(common.map(([status]) => status)))),
-    '',
-  ].join('\n\n');
+  ]);
 }
 
 /** The problems that every call has in common, said once. */
@@ -104,15 +102,4 @@ function fieldsOf(title: string, body: Body | undefined): readonly string[] {
     variants.length === 1 ? `${title}:` : `${title}, form ${index + 1}:`,
     table(['field', 'type', ''], rowsOf(variant)),
   ]);
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const line = (cells: readonly string[]): string => `| ${cells.map(escapeCell).join(' | ')} |`;
-  return [line(head), `|${'---|'.repeat(head.length)}`, ...rows.map(line)].join('\n');
-}
-
-function escapeCell(text: string): string {
-  // In code, Markdown shows an entity as it is written.
-  const outsideCode = text.split('`').map((part, i) => (i % 2 === 0 ? part.replaceAll('<', '&lt;') : part));
-  return outsideCode.join('`').replaceAll('|', '\\|').replaceAll('\n', ' ');
 }

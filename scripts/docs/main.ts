@@ -5,7 +5,7 @@
  *   - relative links in Markdown lead to a file and a heading that exist, and so do names of source files;
  *   - every page and ADR that a text file mentions exists;
  *   - the map in docs/explanation/architecture.md names every folder of the top two levels, and none that is gone;
- *   - log messages that OPERATIONS quotes are in the node's source;
+ *   - log messages that the operators' pages quote are in the node's source;
  *   - no line of prose or code is above 120 characters.
  *
  * `npm run docs` first writes the generated pages.
@@ -22,7 +22,10 @@ import { wideLines } from './widths.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const MAP = 'docs/explanation/architecture.md';
-const QUOTING = ['docs/OPERATIONS.md'];
+const QUOTING = [
+  ...['run', 'secure', 'members', 'backup', 'recover', 'monitor'].map((name) => `docs/how-to/${name}.md`),
+  'docs/explanation/consistency.md',
+];
 const EXIT_FAILED = 1;
 
 const stale: string[] = [];

@@ -1,11 +1,17 @@
 /** The generated pages: each path, and the function that gives its text. */
 import { httpPage } from './http-page.ts';
+import { commandsPage } from './commands-page.ts';
+import { metricsPage } from './metrics-page.ts';
+import { settingsPage } from './settings-page.ts';
 import { faultsPage } from './faults-page.ts';
 import { labApiPage } from './lab-api-page.ts';
 import { labCommandsPage } from './lab-commands-page.ts';
 
 export const GENERATED_PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
   'docs/reference/http.md': httpPage,
+  'docs/reference/commands.md': commandsPage,
+  'docs/reference/metrics.md': metricsPage,
+  'docs/reference/settings.md': settingsPage,
   'docs/reference/faults.md': faultsPage,
   'docs/reference/lab-api.md': labApiPage,
   'docs/reference/lab-commands.md': labCommandsPage,

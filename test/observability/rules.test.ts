@@ -20,11 +20,10 @@ promtool('each alert fires when it should, and not before', () => {
   expect(spawnSync('promtool', config, { cwd: DIR }).status).toBe(0);
 });
 
-it('each alert has a test, and a line in the manual', () => {
-  const [tests, manual] = [read('alerts.test.yml'), readFileSync(`${ROOT}/docs/OPERATIONS.md`, 'utf8')];
+it('each alert has a test', () => {
+  const tests = read('alerts.test.yml');
   expect(alerts.length).toBeGreaterThan(10);
   expect(alerts.filter((name) => !tests.includes(`alertname: ${name}\n`))).toEqual([]);
-  expect(alerts.filter((name) => !manual.includes(`\`${name}\``))).toEqual([]);
 });
 
 it('the alerts and the dashboard read metrics that nodes have', async () => {

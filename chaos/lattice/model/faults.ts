@@ -5,7 +5,7 @@ import { holdsGrudge } from '../../faults/grudges.ts';
 import { kindOf } from '../../faults/registry.ts';
 import type { Write } from '../checkers/operations.ts';
 
-/** A member that was stopped by SIGTERM no longer counts after this time (OPERATIONS.md). */
+/** A member that was stopped by SIGTERM no longer counts after this time (docs/how-to/members.md). */
 const REST_MS = 30_000;
 /** It counts again once the others have heard it. */
 const RETURN_MS = 15_000;

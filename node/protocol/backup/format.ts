@@ -159,7 +159,7 @@ export class BackupFormatError extends CodecError {
     super(
       `the backup has the format "${found}"; this program reads "${FORMAT}". To carry keys and values over, ` +
         'restore it with the version that wrote it and run "aethel list --json > FILE". ' +
-        'Then run "aethel import FILE" with this version. See "Upgrades" in docs/OPERATIONS.md',
+        'Then run "aethel import FILE" with this version. See "Upgrades" in docs/how-to/run.md',
     );
   }
 }
