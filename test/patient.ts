@@ -43,6 +43,7 @@ export const PATIENT = [
   'sim/views.test.ts',
   'sim/zones.test.ts',
   'test/contract/storage.test.ts',
+  'test/fuzz/fuzz.test.ts',
   'test/ledger/sites.test.ts',
   'test/node/audit.test.ts',
   'test/node/backup-resume.test.ts',

@@ -1,4 +1,4 @@
-# Every night: compose/stack.yml on a Swarm of three engines (docs/how-to/swarm.md, "What is tested").
+# Every night: compose/stack.yml on a Swarm of three engines (docs/how-to/swarm.md).
 name: swarm
 
 on:
@@ -30,7 +30,7 @@ jobs:
           old=$(git rev-list -1 --before='1 week ago' "$stack..HEAD")
           git archive "${old:-$stack}" | docker build --tag aethel/node:old -
       - name: nothing acknowledged is lost
-        run: sudo env "PATH=$PATH" npm run --silent test:swarm -- --from aethel/node:old
+        run: sudo env "PATH=$PATH" OLD_IMAGE=aethel/node:old npm run test:system -- swarm
       - name: a site behind an HTTPS-only proxy
         if: ${{ !cancelled() }}
         run: |

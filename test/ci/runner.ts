@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../chaos/backends/containers/engine.ts';
 import { localBaseImage } from '../../chaos/backends/containers/image.ts';
 import { docker, run } from '../secondday/docker.ts';
+import { deferCleanUp } from '../support/clean-up.ts';
 
 /** where the runner sees this repository, without its working tree */
 export const REPOSITORY = '/repository.git';
@@ -25,7 +26,7 @@ export interface Runner {
   readonly must: (script: string, env?: Env) => Promise<void>;
 }
 
-export async function withRunner(use: (runner: Runner) => Promise<void>, signal: AbortSignal): Promise<void> {
+export async function withRunner(use: (runner: Runner) => Promise<void>): Promise<void> {
   const image = (await localBaseImage(await connectEngine())) ?? 'node:24-bookworm-slim';
   const name = `aethel-ci-steps-${randomBytes(3).toString('hex')}`;
   const project = fileURLToPath(new URL('project', import.meta.url));
@@ -37,11 +38,10 @@ export async function withRunner(use: (runner: Runner) => Promise<void>, signal:
       (pair) => `--env=${pair.join('=')}`,
     );
     const args = ['exec', '--workdir=/project', ...variables, name, 'bash', '-eo', 'pipefail', '-c', script];
-    return new Promise((resolve, reject) => {
-      execFile('docker', args, { signal, timeout: STEP_BUDGET_MS }, (error, stdout, stderr) => {
+    return new Promise((resolve) => {
+      execFile('docker', args, { timeout: STEP_BUDGET_MS }, (error, stdout, stderr) => {
         const ended = error === null ? 0 : error.code;
-        if (signal.aborted) reject(error ?? new Error('interrupted'));
-        else resolve(ended === code ? null : `exit code ${ended}\n${(stdout + stderr).slice(-OUTPUT_SHOWN)}`);
+        resolve(ended === code ? null : `exit code ${ended}\n${(stdout + stderr).slice(-OUTPUT_SHOWN)}`);
       });
     });
   };
@@ -52,6 +52,7 @@ export async function withRunner(use: (runner: Runner) => Promise<void>, signal:
 
   const repository = await git('--path-format=absolute', '--git-common-dir');
   const mounts = [`--volume=${SOCKET}:${SOCKET}`, `--volume=${repository}:${REPOSITORY}:ro`];
+  const remove = deferCleanUp('docker rm --force "$1"', name);
   await docker([
     'run',
     '--detach',
@@ -69,6 +70,6 @@ export async function withRunner(use: (runner: Runner) => Promise<void>, signal:
       git config --global safe.directory '*'`);
     await use({ commit: await git('HEAD'), unlessEnds, must });
   } finally {
-    await docker(['rm', '--force', name]);
+    await remove();
   }
 }

@@ -7,7 +7,7 @@ import { mutated, type Failure, type Fuzzer } from './fuzzer.ts';
 const FILE = testBackup();
 
 export function backups(): Fuzzer {
-  return { claim: 'a changed backup is refused with a CodecError', attempt };
+  return { attempt };
 }
 
 async function attempt(rng: Rng): Promise<Failure | null> {

@@ -103,10 +103,7 @@ const SEEDS: readonly (readonly [Uint8Array, RoundTrip])[] = [
 ];
 
 export function codecs(): Fuzzer {
-  return {
-    claim: 'a decoder takes only what an encoder writes, and refuses all else with a CodecError',
-    attempt,
-  };
+  return { attempt };
 }
 
 async function attempt(rng: Rng): Promise<Failure | null> {

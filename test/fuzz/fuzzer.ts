@@ -2,8 +2,6 @@
 import { below, type Rng } from '../../sim/rng.ts';
 
 export interface Fuzzer {
-  /** what must hold for every input */
-  readonly claim: string;
   /**
    * Makes one input from the generator, and tries it.
    *

@@ -38,11 +38,7 @@ export async function requests(): Promise<Fuzzer> {
       ? { what: `status ${status}, and the state changed`, input }
       : null;
   };
-  return {
-    claim: 'a request is answered without a 5xx, and changes nothing when it is refused',
-    attempt,
-    close,
-  };
+  return { attempt, close };
 }
 
 /** Encrypted messages of a member: changed on the way, or with a forged record inside. */
@@ -66,11 +62,7 @@ export async function sealed(): Promise<Fuzzer> {
     if ((await rootOf(url)) !== before) return { what: 'a forged record was merged', input };
     return null;
   };
-  return {
-    claim: 'a changed encrypted message is answered 401, and a forged record is not merged',
-    attempt,
-    close,
-  };
+  return { attempt, close };
 }
 
 async function started(): Promise<{ readonly url: string; readonly close: () => Promise<void> }> {

@@ -9,13 +9,11 @@ const LOG_LINES_SHOWN = 10;
 
 export class Daemons {
   readonly #directory: string;
-  readonly #signal: AbortSignal;
   readonly #running: { readonly child: ChildProcess; readonly ended: Promise<void> }[] = [];
   #failure: Error | null = null;
 
-  constructor(directory: string, signal: AbortSignal) {
+  constructor(directory: string) {
     this.#directory = directory;
-    this.#signal = signal;
   }
 
   at(name: string): string {
@@ -34,7 +32,9 @@ export class Daemons {
     const logFile = this.write(`${name}.log`, '');
     const log = openSync(logFile, 'a');
     const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    const child = spawn(program, args, { stdio: ['ignore', log, log] });
+    const child = spawn('setpriv', ['--pdeathsig', 'KILL', program, ...args], {
+      stdio: ['ignore', log, log],
+    });
     closeSync(log);
     child.on('error', (error) => (this.#failure ??= error));
     const ended = new Promise<void>((resolve) => {
@@ -59,7 +59,7 @@ export class Daemons {
         return null;
       }
     };
-    if ((await poll(ask, { everyMs: 500, budgetMs: BUDGET_MS, signal: this.#signal })) === null)
+    if ((await poll(ask, { everyMs: 500, budgetMs: BUDGET_MS })) === null)
       throw new Error(`not within ${BUDGET_MS / 1000} s: ${what}`, { cause });
   }
 

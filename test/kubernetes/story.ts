@@ -1,16 +1,15 @@
 /**
- * What an operator does with the chart, on a real kubelet, while a client writes through the Service. sandbox.ts starts
- * this program with the directory that holds the images.
+ * What an operator does with the chart, on a real kubelet, while a client writes through the Service.
+ * cluster.system.ts starts this program with the directory that holds the images.
  */
 import { randomBytes } from 'node:crypto';
-import { isDeepStrictEqual } from 'node:util';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { audit } from '../secondday/audit.ts';
-import { Tally } from '../support/tally.ts';
+import { claim, serveSteps } from '../support/sandboxed.ts';
 import { Writer } from '../secondday/writer.ts';
 import { talk } from '../support/talk.ts';
 import { NAMESPACE } from './api-server.ts';
-import { CHART, helm, MANIFESTS, unlessRefused } from './chart.ts';
+import { CHART, helm, MANIFESTS } from './chart.ts';
 import { Daemons } from './daemons.ts';
 import { startMachine, ZONE } from './machine.ts';
 import { Pods, type Pod } from './pods.ts';
@@ -29,61 +28,53 @@ const QUORUM_WAIT_MS = 30_000;
 const [directory = ''] = process.argv.slice(2);
 // Nothing is aborted here: on Ctrl-C, the whole sandbox is killed.
 const { signal } = new AbortController();
-const daemons = new Daemons(directory, signal);
-const tally = new Tally((line) => console.log(line));
-tally.step('a cluster of one machine starts');
+const daemons = new Daemons(directory);
 const { kubectl, kubeconfig, ctr } = await startMachine(daemons);
 const pods = new Pods(kubeconfig, daemons.at('cache'));
 const urls: string[] = [];
 const writer = new ServiceWriter(urls, 'majority', { quorumWaitMs: QUORUM_WAIT_MS });
 
-try {
-  await install();
-  const identities = await identitiesNow();
-  await scaling();
-  await rollingUpdate();
-  await eviction();
-  await killAll();
-  await newToken();
-  await backup();
-  await plainManifests();
-  claimEqual('each pod still has its first identity', await identitiesNow(), identities);
-} catch (error) {
-  tally.claim('the story goes on', String(error));
-  for (const args of [
-    ['get', 'pods,events'],
-    ['logs', '--selector=app.kubernetes.io/name=aethel', '--prefix'],
-  ])
-    console.log(await kubectl(args).catch(String));
+await install().catch(async (cause: unknown) => {
+  throw new Error(await diagnose(), { cause });
+});
+const identities = await identitiesNow();
+await serveSteps(
+  { hardening, scaling, rollingUpdate, eviction, killAll, newToken, backup, plainManifests },
+  diagnose,
+);
+
+async function diagnose(): Promise<string> {
+  const events = await kubectl(['get', 'pods,events']).catch(String);
+  const logs = await kubectl(['logs', '--selector=app.kubernetes.io/name=aethel', '--prefix']).catch(String);
+  return `${events}\n${logs}`;
 }
-console.log(`\n${tally.summary}`);
-process.exit(tally.failed === 0 ? 0 : 1);
 
 async function install(): Promise<void> {
-  tally.step('helm install');
   writer.token = randomBytes(32).toString('hex');
   const stringData = { 'cluster.key': randomBytes(32).toString('hex'), 'api.token': writer.token };
   await kubectl(['create'], [{ apiVersion: 'v1', kind: 'Secret', metadata: { name: 'aethel' }, stringData }]);
   await helm('install', 'aethel', CHART, `--kubeconfig=${kubeconfig}`);
   await settle(3);
+}
+
+async function hardening(): Promise<void> {
   const script = `id -u; touch /app/x 2>&1 | grep -o Read-only; grep ^CapBnd /proc/1/status | cut -f2
     stat -Lc '%a %u:%g' /run/aethel/cluster.key; echo "$AETHEL_ZONE"`;
   const [user, root, capabilities, key, zone] = (await inPod(script)).split('\n');
-  claimEqual(
+  claim(
     'the node runs as 1000, read-only, without capabilities',
     [user, root, Number(capabilities)],
     ['1000', 'Read-only', 0],
   );
-  claimEqual('only its group reads the cluster key', key, '440 0:1000');
-  claimEqual('it gets the zone of its machine', zone, ZONE);
-  claimEqual('reads need the token', (await talk(`${pods.now[0]?.url}/api/lattice/state`)).status, 401);
+  claim('only its group reads the cluster key', key, '440 0:1000');
+  claim('it gets the zone of its machine', zone, ZONE);
+  claim('reads need the token', (await talk(`${pods.now[0]?.url}/api/lattice/state`)).status, 401);
   const checked = JSON.parse(await inPod('aethel config check --json')) as { readonly warnings: unknown };
-  claimEqual('its settings cause no warning', checked.warnings, []);
+  claim('its settings cause no warning', checked.warnings, []);
 }
 
 async function scaling(): Promise<void> {
   for (const replicas of [5, 3]) {
-    tally.step(`helm upgrade to ${replicas} replicas`);
     await during(async () => {
       await helm('upgrade', 'aethel', CHART, `--kubeconfig=${kubeconfig}`, `--set=replicas=${replicas}`);
       await settle(replicas);
@@ -91,8 +82,8 @@ async function scaling(): Promise<void> {
   }
 }
 
+/** The change also lets Kubernetes inject the variables of Services. */
 async function rollingUpdate(): Promise<void> {
-  tally.step('a rolling update, which also lets Kubernetes inject the variables of Services');
   const [from, old] = [pods.history.length, pods.now];
   await during(async () => {
     await kubectl([
@@ -106,18 +97,14 @@ async function rollingUpdate(): Promise<void> {
   const ended = new Map(
     history.flat().flatMap(({ name, exitCode }) => (exitCode === null ? [] : [[name, exitCode] as const])),
   );
-  claimEqual(
-    'the pods stop from the last to the first',
-    [...ended.keys()],
-    ['aethel-2', 'aethel-1', 'aethel-0'],
-  );
-  claimEqual('each ends on SIGTERM with exit code 0', [...ended.values()], [0, 0, 0]);
+  claim('the pods stop from the last to the first', [...ended.keys()], ['aethel-2', 'aethel-1', 'aethel-0']);
+  claim('each ends on SIGTERM with exit code 0', [...ended.values()], [0, 0, 0]);
   const serving = history.map((all) => all.filter(({ isServing }) => isServing).length);
-  claimEqual('two pods serve at all times', Math.min(...serving), 2);
+  claim('two pods serve at all times', Math.min(...serving), 2);
   const injected = await inPod('echo "$AETHEL_SERVICE_HOST $AETHEL_PORT"');
   const { hostname, host } = new URL(urls[0] ?? '');
-  claimEqual('the nodes run with AETHEL_SERVICE_HOST and AETHEL_PORT', injected, `${hostname} tcp://${host}`);
-  claimEqual(
+  claim('the nodes run with AETHEL_SERVICE_HOST and AETHEL_PORT', injected, `${hostname} tcp://${host}`);
+  claim(
     'the kubelet leaves identity.key closed',
     await inPod('stat -c %a $AETHEL_STATE_DIR/identity.key'),
     '600',
@@ -125,7 +112,6 @@ async function rollingUpdate(): Promise<void> {
 }
 
 async function eviction(): Promise<void> {
-  tally.step('two evictions, as by kubectl drain');
   const evict = (name: string): Promise<string> => {
     const body = daemons.write('eviction.json', {
       apiVersion: 'policy/v1',
@@ -137,16 +123,16 @@ async function eviction(): Promise<void> {
   const old = pods.now.slice(0, 1);
   await during(async () => {
     await evict('aethel-0');
-    tally.claim('the second is refused', await unlessRefused(evict('aethel-1'), /disruption budget/));
+    const second = await evict('aethel-1').then(() => 'it was accepted', String);
+    claim('the second is refused', second.includes('disruption budget') ? null : second);
     await settle(3, old);
   }, 'no write fails');
 }
 
 async function killAll(): Promise<void> {
-  tally.step('kill -9 of all nodes');
   const logs = await kubectl(['logs', '--selector=app.kubernetes.io/name=aethel', '--tail=-1']);
-  claimEqual('no node has taken anybody for a stranger', logs.match(/from a stranger.{0,80}/g), null);
-  claimEqual(
+  claim('no node has taken anybody for a stranger', logs.match(/from a stranger.{0,80}/g), null);
+  claim(
     'no probe has restarted a node so far',
     pods.history.flat().filter(({ restarts }) => restarts > 0),
     [],
@@ -162,7 +148,6 @@ async function killAll(): Promise<void> {
 }
 
 async function newToken(): Promise<void> {
-  tally.step('a new token in the Secret');
   const before = pods.now;
   writer.token = randomBytes(32).toString('hex');
   await kubectl([
@@ -171,24 +156,23 @@ async function newToken(): Promise<void> {
     `--patch=${JSON.stringify({ stringData: { 'api.token': writer.token } })}`,
   ]);
   await settle(3);
-  claimEqual('the nodes accept it without a restart', pods.now, before);
+  claim('the nodes accept it without a restart', pods.now, before);
 }
 
 async function backup(): Promise<void> {
-  tally.step('backup, delete, restore');
   const script = `set -e; { aethel put greeting hello; aethel backup - >/tmp/backup; aethel del greeting
     aethel restore - --cluster </tmp/backup; } >&2; aethel get greeting`;
-  claimEqual('the deleted key is back', await inPod(script), 'hello');
+  claim('the deleted key is back', await inPod(script), 'hello');
 }
 
 async function plainManifests(): Promise<void> {
-  tally.step('helm uninstall, then the plain manifests');
   await during(async () => {
     await helm('uninstall', 'aethel', `--kubeconfig=${kubeconfig}`);
     await daemons.until('all pods are gone', () => pods.now.length === 0);
     await kubectl(['apply', '-f', MANIFESTS]);
     await settle(3);
   });
+  claim('each pod still has its first identity', await identitiesNow(), identities);
 }
 
 /** Waits until so many pods serve, none of them an old one, and each counts the others and reaches them over P2P. */
@@ -203,7 +187,6 @@ async function settle(replicas: number, old: readonly Pod[] = []): Promise<void>
   );
   urls[0] = `http://${await kubectl(['get', 'service/aethel', '--output=jsonpath={.spec.clusterIP}'])}:8000`;
   await daemons.until('the Service answers', async () => (await talk(`${urls[0]}/ready`)).status === 200);
-  tally.claim(`${replicas} nodes are ready and have found each other`, null);
 }
 
 /** The client writes before, during and after the action. Then every pod must have all that was ever acknowledged. */
@@ -219,14 +202,14 @@ async function during(action: () => Promise<void>, promise?: 'no write fails'): 
   await someWrites();
   await writer.pause();
   if (promise !== undefined)
-    claimEqual('no write with w=majority fails', writer.failures.slice(failuresBefore), []);
+    claim('no write with w=majority fails', writer.failures.slice(failuresBefore), []);
   const wrong = await audit(
     pods.now.map(({ url }) => url),
     writer.acknowledged,
     signal,
     writer.headers,
   );
-  tally.claim(`every pod has the ${writer.acknowledged.size} acknowledged writes`, wrong);
+  claim(`every pod has the ${writer.acknowledged.size} acknowledged writes`, wrong);
 }
 
 function statuses(): Promise<readonly StatusResponse[]> {
@@ -243,8 +226,4 @@ async function identitiesNow(): Promise<readonly string[]> {
 
 function inPod(script: string): Promise<string> {
   return kubectl(['exec', 'aethel-0', '--', 'bash', '-c', script]);
-}
-
-function claimEqual(what: string, seen: unknown, expected: unknown): void {
-  tally.claim(what, isDeepStrictEqual(seen, expected) ? null : `saw ${JSON.stringify(seen)}`);
 }

@@ -1,23 +1,23 @@
-/** P1: an acknowledged write survives SIGKILL at any instant. Longer: `npm run test:kill -- --rounds 200`. */
+/** P1: an acknowledged write survives SIGKILL at any instant. Longer: `ROUNDS=200 SEED=7 npm test -- durability`. */
 import { dirname } from 'node:path';
 import { canonicalOf, keptForm, KeptRecord } from '../../node/protocol/state/kept-record.ts';
 import { decodeRecord, signRecord } from '../../node/protocol/state/record.ts';
 import { loadOrCreateIdentity } from '../../node/storage/identity.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { killRounds } from './kill-rounds.ts';
-import { itInFull, volume } from '../support/volume.ts';
+import { integerFromEnv, itInFull, volume } from '../support/volume.ts';
 
-const ROUNDS = volume(4, 20);
+const ROUNDS = integerFromEnv('ROUNDS', volume(4, 20));
 /** Another one each day, and the same one all day: what failed can be run again. */
-const SEED = Math.floor(Date.now() / 86_400_000);
+const SEED = integerFromEnv('SEED', Math.floor(Date.now() / 86_400_000));
 /** A planted bug needs a store with acknowledged writes. The first reply may be a refusal. */
-const ONE_FULL_ROUND = { rounds: 1, repliesMin: 40, seed: SEED, progress: () => undefined };
+const ONE_FULL_ROUND = { rounds: 1, repliesMin: 40, seed: SEED };
 
 describe('a node that is killed', () => {
   it(
     `has every acknowledged write, whole batches and nothing that was not sent, ${ROUNDS} kills long (seed ${SEED})`,
     async () => {
-      const report = await killRounds({ rounds: ROUNDS, seed: SEED, progress: () => undefined });
+      const report = await killRounds({ rounds: ROUNDS, seed: SEED });
       expect(report.violations).toEqual([]);
       expect(report.kills).toBe(ROUNDS);
       expect(report.acknowledged).toBeGreaterThan(ROUNDS);

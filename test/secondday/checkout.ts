@@ -1,12 +1,11 @@
 /** A directory with the compose files, as a user has it after `git clone`, and the cluster that compose makes of it. */
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { once } from 'node:events';
 import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { CHECKOUT, NODE_IMAGE } from '../../chaos/backends/containers/image.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
+import { deferCleanUp } from '../support/clean-up.ts';
 import { newDirectory } from '../support/directory.ts';
 import { talk } from '../support/talk.ts';
 import { docker, linesOf } from './docker.ts';
@@ -20,8 +19,8 @@ const FILES = ['docker-compose.yml', 'scripts/bootstrap/airgapped.yml'];
 const PORTS = 8;
 const ANSWER_BUDGET_MS = 90_000;
 const LOOK_EVERY_MS = 200;
-/** Waits until its input closes, which Ctrl-C does too. Arguments: the project, its directory, and its own image. */
-const CLEAN_UP = `cat; docker compose -p "$1" down --volumes --remove-orphans --timeout 0; status=$?
+/** Arguments: the project, its directory, and its own image. */
+const CLEAN_UP = `docker compose -p "$1" down --volumes --remove-orphans --timeout 0; status=$?
 docker rmi "$3"; rm -rf "$2"; exit $status`;
 
 export class Checkout {
@@ -31,7 +30,7 @@ export class Checkout {
   readonly #directory = path.join(newDirectory(), this.project);
   readonly #ownImage = `aethel/node:${this.project}`;
   readonly #env: NodeJS.ProcessEnv;
-  #cleaner: ReturnType<typeof spawn> | undefined;
+  #cleanUp: (() => Promise<void>) | undefined;
 
   constructor(firstPort: number) {
     this.urls = Array.from({ length: PORTS }, (_, i) => `http://127.0.0.1:${firstPort + i}`);
@@ -47,17 +46,14 @@ export class Checkout {
   /** @throws if the compose file names its project, because two checkouts would then be one */
   async open(): Promise<void> {
     for (const file of FILES) cpSync(path.join(CHECKOUT, file), path.join(this.#directory, file));
-    const args = ['-c', CLEAN_UP, 'sh', this.project, this.#directory, this.#ownImage];
-    this.#cleaner = spawn('sh', args, { cwd: '/', detached: true, stdio: ['pipe', 'ignore', 'ignore'] });
+    this.#cleanUp = deferCleanUp(CLEAN_UP, this.project, this.#directory, this.#ownImage);
     expect(JSON.parse(await this.compose('config', '--format', 'json'))).toMatchObject({
       name: this.project,
     });
   }
 
   async close(): Promise<void> {
-    if (this.#cleaner === undefined) return;
-    this.#cleaner.stdin?.end();
-    expect(await once(this.#cleaner, 'exit')).toEqual([0, null]);
+    await this.#cleanUp?.();
   }
 
   compose(...args: readonly string[]): Promise<string> {

@@ -5,6 +5,7 @@
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { deferCleanUp } from './clean-up.ts';
 
 /** For jest's globalSetup. */
 export function makeDirectoryOfRun(): string {
@@ -13,6 +14,8 @@ export function makeDirectoryOfRun(): string {
   chmodSync(directory, 0o755);
   for (const name of ['TMPDIR', 'TEMP', 'TMP']) process.env[name] = directory;
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
+  // A signal ends jest without that event. The pause lets the programs of the tests end first.
+  if (process.platform === 'linux') deferCleanUp('[ ! -d "$1" ] || { sleep 3; rm -rf "$1"; }', directory);
   return directory;
 }
 

@@ -10,3 +10,10 @@ export function volume<T>(quick: T, full: T): T {
 
 /** For a claim that is too slow for `npm test`. */
 export const itInFull = isFull ? it : it.skip;
+
+/** A seed or an amount that the caller may set: `ROUNDS=200 npm test -- durability`. */
+export function integerFromEnv(name: string, whenAbsent: number): number {
+  const text = process.env[name] ?? String(whenAbsent);
+  if (!/^\d{1,15}$/.test(text)) throw new RangeError(`${name} must be a whole number`);
+  return Number(text);
+}

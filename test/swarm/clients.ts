@@ -1,6 +1,6 @@
 /** Clients that each write to one machine with one kind of `w=`, and what they saw. */
 import { audit } from '../secondday/audit.ts';
-import type { Tally } from '../support/tally.ts';
+import { claim } from '../support/sandboxed.ts';
 import { freshWrites, Writer, type Attempt, type Quorum } from '../secondday/writer.ts';
 import type { Machine } from './machines.ts';
 import type { Node, Stack } from './stack.ts';
@@ -8,12 +8,11 @@ import type { Node, Stack } from './stack.ts';
 const QUORUMS: readonly Quorum[] = ['1', 'majority', 'zones:2'];
 /** The wait is close to the node's default of 5 s. */
 const PACE = { betweenMs: 400, quorumWaitMs: 4_500 };
-/** main.ts ends this whole program on Ctrl-C. */
+/** This whole program ends with jest. */
 const NEVER = new AbortController().signal;
 
 export class Clients {
   readonly #stack: Stack;
-  readonly #tally: Tally;
   readonly #clients: readonly {
     readonly machine: Machine;
     readonly quorum: Quorum;
@@ -21,9 +20,8 @@ export class Clients {
   }[];
   #sinceMs = 0;
 
-  constructor(stack: Stack, tally: Tally) {
+  constructor(stack: Stack) {
     this.#stack = stack;
-    this.#tally = tally;
     this.#clients = stack.machines.flatMap((machine) =>
       QUORUMS.map((quorum) => {
         const options = { name: `${machine.name}/${quorum}`, headers: stack.headers, ...PACE };
@@ -61,7 +59,7 @@ export class Clients {
       const failures = attempts.flatMap(({ failure }) => failure ?? []);
       const ends = this.attempts(machine, ['zones:2']).map(({ atMs }) => atMs);
       const pauseMs = Math.round(Math.max(...ends.map((atMs, i) => atMs - (ends[i - 1] ?? atMs))));
-      this.#tally.claim(
+      claim(
         `${machine.name} acknowledges all ${attempts.length} writes (w=${quorums.join(', ')}; pauses ≤ ${pauseMs} ms)`,
         failures.length === 0 ? stalled : `${failures.length} failed: ${[...new Set(failures)].join('; ')}`,
       );
@@ -74,7 +72,7 @@ export class Clients {
     const writers = this.#writers(this.#stack.machines, quorums);
     const acknowledged = new Map(writers.flatMap((writer) => [...writer.acknowledged]));
     const urls = nodes.map(({ url }) => url);
-    this.#tally.claim(
+    claim(
       `${nodes.length} nodes have one root and all ${acknowledged.size} acknowledged writes (w=${quorums.join(', ')})`,
       await audit(urls, acknowledged, NEVER, this.#stack.headers),
     );

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One machine of `npm run test:swarm`: a Docker engine with its own network, processes, host name, /run and data. So it
+# One machine of the Swarm test: a Docker engine with its own network, processes, host name, /run and data. So it
 # has its own containerd and iptables, and shares nothing with an engine of the host.
 #
 #   machine.sh DIRECTORY NAME NUMBER CGROUP

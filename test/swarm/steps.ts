@@ -3,7 +3,7 @@
  * step's shape and the clients write; after it, every node must have every acknowledged write (inside.ts).
  */
 import assert from 'node:assert';
-import { unlike, type Tally } from '../support/tally.ts';
+import { claim } from '../support/sandboxed.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import type { Clients } from './clients.ts';
 import type { Machine } from './machines.ts';
@@ -12,14 +12,12 @@ import { areLinked, IMAGES, SERVICE, type Node, type Stack, type Variables } fro
 interface Scene {
   readonly stack: Stack;
   readonly clients: Clients;
-  readonly tally: Tally;
   /** the nodes at the beginning of the step */
   readonly nodes: readonly Node[];
 }
 
 interface Step {
   readonly name: string;
-  readonly summary: string;
   readonly shape: Variables;
   readonly play: (scene: Scene) => Promise<void>;
 }
@@ -35,19 +33,14 @@ const FIVE = replicas(5);
 const WHILE_A_MEMBER_JOINS = ['1', 'zones:2'] as const;
 
 export const STEPS: readonly Step[] = [
-  { name: 'deploy', summary: 'three nodes find each other, one on each machine', shape: THREE, play: deploy },
-  {
-    name: 'cut',
-    summary: 'a machine is cut from the others until Swarm gives it up',
-    shape: THREE,
-    play: cut,
-  },
-  { name: 'reboot', summary: 'a machine dies and boots again', shape: THREE, play: reboot },
-  { name: 'update', summary: 'a rolling update to another image', shape: THREE, play: update },
-  { name: 'rollback', summary: 'an update whose nodes cannot start', shape: THREE, play: rollback },
-  { name: 'scale', summary: '3 → 7 → 5 nodes', shape: replicas(3), play: scale },
-  { name: 'drain', summary: 'a machine with two of five nodes is drained', shape: FIVE, play: drain },
-  { name: 'kill', summary: 'a machine with two of five nodes dies and boots again', shape: FIVE, play: kill },
+  { name: 'deploy', shape: THREE, play: deploy },
+  { name: 'cut', shape: THREE, play: cut },
+  { name: 'reboot', shape: THREE, play: reboot },
+  { name: 'update', shape: THREE, play: update },
+  { name: 'rollback', shape: THREE, play: rollback },
+  { name: 'scale', shape: replicas(3), play: scale },
+  { name: 'drain', shape: FIVE, play: drain },
+  { name: 'kill', shape: FIVE, play: kill },
 ];
 
 function replicas(count: number): Variables {
@@ -58,26 +51,23 @@ function replicas(count: number): Variables {
   };
 }
 
-async function deploy({ stack, tally, nodes }: Scene): Promise<void> {
-  tally.claim('each machine has one node', unlike(spread(stack, nodes), [1, 1, 1]));
+async function deploy({ stack, nodes }: Scene): Promise<void> {
+  claim('each machine has one node', spread(stack, nodes), [1, 1, 1]);
   const zones = nodes.map(({ status }) => status.zone);
-  tally.claim('the names of the machines give the zones', unlike(zones, ['lis', 'por', 'far']));
+  claim('the names of the machines give the zones', zones, ['lis', 'por', 'far']);
   for (const { machine, container, url } of nodes) {
     const key = keyUrl(url, 'stranger');
     const statuses = [(await talk(key)).status, (await talk(key, 'PUT', { value: 1 })).status];
-    tally.claim(`${machine.name}: reads and writes need the token`, unlike(statuses, [401, 401]));
+    claim(`${machine.name}: reads and writes need the token`, statuses, [401, 401]);
     const modes = await machine.docker(['exec', container, 'bash', '-c', 'stat -c %u:%a /run/secrets/*']);
-    tally.claim(
-      `${machine.name}: only the node reads its secrets`,
-      unlike(modes.split('\n'), ['1000:400', '1000:400']),
-    );
+    claim(`${machine.name}: only the node reads its secrets`, modes.split('\n'), ['1000:400', '1000:400']);
     const log = (await machine.docker(['logs', container])).split('\n');
     const complaints = log.filter((line) => /"level":"(warn|error)"/.test(line) && line.includes('STARTUP'));
-    tally.claim(`${machine.name}: the node starts without a warning`, unlike(complaints, []));
+    claim(`${machine.name}: the node starts without a warning`, complaints, []);
   }
 }
 
-async function cut({ stack, clients, tally, nodes }: Scene): Promise<void> {
+async function cut({ stack, clients, nodes }: Scene): Promise<void> {
   const victim = fullest(stack, nodes);
   const setCut = async (isCut: boolean): Promise<void> => {
     for (const other of stack.machines.filter((machine) => machine !== victim)) {
@@ -93,12 +83,12 @@ async function cut({ stack, clients, tally, nodes }: Scene): Promise<void> {
     // The first of them may have been confirmed just before the cut.
     const [, ...later] = clients.attempts(victim, [quorum]).filter(({ atMs }) => atMs > cutAtMs);
     const accepted = later.filter(({ failure }) => failure === null).length;
-    tally.claim(
+    claim(
       `${victim.name} acknowledges none of ${later.length} writes with w=${quorum}`,
       later.length > 0 && accepted === 0 ? null : `it acknowledged ${accepted}`,
     );
   }
-  tally.claim(`${victim.name} takes writes with w=1`, await clients.write([victim], ['1']));
+  claim(`${victim.name} takes writes with w=1`, await clients.write([victim], ['1']));
   await setCut(false);
   stack.lost.delete(victim);
   // Swarm has given up the task of the lost machine, and replaces it when the machine is back.
@@ -107,66 +97,64 @@ async function cut({ stack, clients, tally, nodes }: Scene): Promise<void> {
     `a new task runs on ${victim.name}`,
     (now) => areLinked(now, nodes.length) && !now.some(({ container }) => old.has(container)),
   );
-  tally.claim('the same members as before', unlike(idsOf(after), idsOf(nodes)));
+  claim('the same members as before', idsOf(after), idsOf(nodes));
   await clients.claimNoGapBeside(victim);
 }
 
-async function reboot({ stack, clients, tally, nodes }: Scene): Promise<void> {
+async function reboot({ stack, clients, nodes }: Scene): Promise<void> {
   const victim = fullest(stack, nodes);
   await killMachine(victim, stack);
   await bootMachine(victim, stack);
-  tally.claim('the same members as before', unlike(idsOf(await stack.settled()), idsOf(nodes)));
+  claim('the same members as before', idsOf(await stack.settled()), idsOf(nodes));
   await clients.claimNoGapBeside(victim);
 }
 
-async function update({ stack, clients, tally, nodes }: Scene): Promise<void> {
+async function update({ stack, clients, nodes }: Scene): Promise<void> {
   await stack.deploy({ AETHEL_IMAGE: IMAGES.after });
   const after = await stack.until(
     'all nodes run the new image',
     (now) => areLinked(now, nodes.length) && now.every(({ image }) => image === IMAGES.after),
   );
-  tally.claim('the same members as before', unlike(idsOf(after), idsOf(nodes)));
-  tally.claim('every machine takes writes again', await clients.write(stack.machines));
+  claim('the same members as before', idsOf(after), idsOf(nodes));
+  claim('every machine takes writes again', await clients.write(stack.machines));
   const outages = outagesOf(stack, clients);
   const overlaps = outages.filter(({ fromMs }, i) => fromMs <= (outages[i - 1]?.untilMs ?? 0));
   const told = outages.map(
     ({ name, fromMs, untilMs }) => `${name} ${Math.round((untilMs - fromMs) / 1000)} s`,
   );
-  tally.claim(
+  claim(
     `writes fail on one machine at a time (${told.join(', ')})`,
-    unlike(
-      overlaps.map(({ name }) => name),
-      [],
-    ),
+    overlaps.map(({ name }) => name),
+    [],
   );
 }
 
-async function rollback({ stack, clients, tally, nodes }: Scene): Promise<void> {
+async function rollback({ stack, clients, nodes }: Scene): Promise<void> {
   await stack.manage(['service', 'update', '--detach', '--env-add', 'AETHEL_NO_SUCH_SETTING=1', SERVICE]);
   const after = await stack.until(
     'Swarm has rolled the update back',
     async (now) => areLinked(now, nodes.length) && (await stack.updateState()) === 'rollback_completed',
   );
-  tally.claim('the same members as before', unlike(idsOf(after), idsOf(nodes)));
+  claim('the same members as before', idsOf(after), idsOf(nodes));
   const hit = outagesOf(stack, clients).map(({ name }) => name);
-  tally.claim('writes fail on one machine only', hit.length === 1 ? null : `on ${hit.join(', ') || 'none'}`);
+  claim('writes fail on one machine only', hit.length === 1 ? null : `on ${hit.join(', ') || 'none'}`);
 }
 
-async function scale({ stack, clients, tally, nodes }: Scene): Promise<void> {
+async function scale({ stack, clients, nodes }: Scene): Promise<void> {
   await stack.deploy(replicas(7));
   const seven = await stack.settled();
-  tally.claim('seven nodes are spread over the machines', unlike(spread(stack, seven), [2, 2, 3]));
-  tally.claim('the first three run on', unlike(without(containersOf(nodes), containersOf(seven)), []));
+  claim('seven nodes are spread over the machines', spread(stack, seven), [2, 2, 3]);
+  claim('the first three run on', without(containersOf(nodes), containersOf(seven)), []);
   await clients.audit(seven);
   await clients.start();
   await stack.deploy(FIVE);
   const five = await stack.settled();
-  tally.claim('five nodes are spread over the machines', unlike(spread(stack, five), [1, 2, 2]));
-  tally.claim('none of them was restarted', unlike(without(containersOf(five), containersOf(seven)), []));
-  tally.claim('every machine takes writes', await clients.write(stack.machines));
+  claim('five nodes are spread over the machines', spread(stack, five), [1, 2, 2]);
+  claim('none of them was restarted', without(containersOf(five), containersOf(seven)), []);
+  claim('every machine takes writes', await clients.write(stack.machines));
 }
 
-async function drain({ stack, clients, tally, nodes }: Scene): Promise<void> {
+async function drain({ stack, clients, nodes }: Scene): Promise<void> {
   const victim = fullest(stack, nodes);
   await stack.manage(['node', 'update', '--availability', 'drain', victim.name]);
   const moved = await stack.until(
@@ -179,13 +167,10 @@ async function drain({ stack, clients, tally, nodes }: Scene): Promise<void> {
   await stack.manage(['node', 'update', '--availability', 'active', victim.name]);
   const back = idsOf(nodesOn(victim, await stack.settled()));
   const known = back.filter((id) => idsOf(nodesOn(victim, nodes)).includes(id));
-  tally.claim(
-    `the waiting task finds a member's state on ${victim.name}`,
-    unlike([back.length, known.length], [1, 1]),
-  );
+  claim(`the waiting task finds a member's state on ${victim.name}`, [back.length, known.length], [1, 1]);
 }
 
-async function kill({ stack, clients, tally, nodes }: Scene): Promise<void> {
+async function kill({ stack, clients, nodes }: Scene): Promise<void> {
   const victim = fullest(stack, nodes);
   await killMachine(victim, stack);
   const moved = await stack.until('one task has moved, and one waits', (now) => areLinked(now, 4));
@@ -196,9 +181,10 @@ async function kill({ stack, clients, tally, nodes }: Scene): Promise<void> {
   // Swarm moves no task back. The second slot of the machine needs a sixth task.
   await stack.deploy(replicas(6));
   const after = await stack.until('six nodes are linked', (now) => areLinked(now, 6));
-  tally.claim(
+  claim(
     `both members of ${victim.name} are back`,
-    unlike(idsOf(nodesOn(victim, after)), idsOf(nodesOn(victim, nodes))),
+    idsOf(nodesOn(victim, after)),
+    idsOf(nodesOn(victim, nodes)),
   );
 }
 

@@ -1,10 +1,10 @@
-/** `npm run test:ci-steps`: the steps of action.yml and gitlab.yml work in a clean container. See `--help`. */
+/**
+ * The shell steps of action.yml and gitlab.yml run on a small project, each in a new container. They install the lab
+ * from the last commit, and upload nothing. Needs Docker, npm's registry and Debian's.
+ */
 import { readFileSync } from 'node:fs';
-import { Command } from 'commander';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { listenForInterrupts } from '../../chaos/kernel/interrupt.ts';
-import { EXIT, Tally } from '../support/tally.ts';
 import { REPOSITORY, withRunner, type Runner } from './runner.ts';
 
 /** The whole gate, which holds, and one experiment that must fail. */
@@ -35,32 +35,16 @@ const Template = z.object({
   }),
 });
 
-new Command('npm run test:ci-steps --')
-  .description(
-    'Runs the shell steps of action.yml and of gitlab.yml on a small project, each in a new container. They install ' +
-      'the lab from the last commit. Nothing is uploaded. Needs Docker on this machine, npm’s registry and Debian’s.',
-  )
-  .addHelpText(
-    'after',
-    '\nExit: 0 all claims held · 1 one did not · 2 wrong usage · 3 it could not be tried.',
-  )
-  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? EXIT.ok : EXIT.usage))
-  .parse();
+const BUDGET_MS = 1_800_000;
 
-const interrupt = listenForInterrupts();
-const tally = new Tally((line) => console.log(line));
-try {
-  tally.step('action.yml');
-  await withRunner(github, interrupt.signal);
-  tally.step('gitlab.yml');
-  await withRunner(gitlab, interrupt.signal);
-} catch (error) {
-  if (interrupt.signal.aborted) process.exit(interrupt.exitCode());
-  console.error(error);
-  process.exit(EXIT.harness);
-}
-console.log(`\n${tally.summary}`);
-process.exit(tally.failed === 0 ? EXIT.ok : EXIT.failed);
+it.each([
+  ['action.yml', github],
+  ['gitlab.yml', gitlab],
+])(
+  '%s gives the exit code and the report of a pass and of a failure',
+  (_, job) => withRunner(job),
+  BUDGET_MS,
+);
 
 async function github(runner: Runner): Promise<void> {
   const [install, lab] = Action.parse(yamlAt('action.yml')).runs.steps;
@@ -79,13 +63,10 @@ async function github(runner: Runner): Promise<void> {
       Object.entries(lab.env).map(([name, text]) => [name, filled(text, known)]),
     );
     const context = { GITHUB_ACTION_PATH: action, GITHUB_OUTPUT: output, RUNNER_TEMP: '/tmp' };
-    tally.claim(
-      `${verdict}: the step ends with ${code}`,
-      await runner.unlessEnds(code, lab.run, { ...env, ...context }),
-    );
+    expect(await runner.unlessEnds(code, lab.run, { ...env, ...context })).toBeNull();
     const check = `source ${output}; rm ${output}; test $verdict = ${verdict}
       ${junitShows(verdict, '$report/junit.xml')}`;
-    tally.claim(`${verdict}: the outputs say so, and name the report`, await runner.unlessEnds(0, check));
+    expect(await runner.unlessEnds(0, check)).toBeNull();
   }
 }
 
@@ -104,9 +85,9 @@ async function gitlab(runner: Runner): Promise<void> {
       ]),
     );
     const script = ['source /tmp/variables', ...job.script].join('\n');
-    tally.claim(`${verdict}: the job ends with ${code}`, await runner.unlessEnds(code, script, env));
+    expect(await runner.unlessEnds(code, script, env)).toBeNull();
     const check = junitShows(verdict, job.artifacts.reports.junit);
-    tally.claim(`${verdict}: the JUnit report says so`, await runner.unlessEnds(0, check));
+    expect(await runner.unlessEnds(0, check)).toBeNull();
   }
 }
 

@@ -1,43 +1,33 @@
-/** `npm run test:system -- ledger/compose`: compose/ledger.yml settles payments, and keeps them over `down` and `up`. */
+/** compose/ledger.yml settles payments, and keeps them over `down` and `up`. */
 import assert from 'node:assert/strict';
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { it } from 'node:test';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
+import { deferCleanUp } from '../support/clean-up.ts';
 
 const ROOT = path.join(import.meta.dirname, '..', '..');
 const [north = 0, south = 0] = await freePorts(2);
-const hasLocalBase = spawnSync('docker', ['image', 'inspect', 'aethel/base:24']).status === 0;
 const env = {
   ...process.env,
-  ...(hasLocalBase && { AETHEL_BASE_IMAGE: 'aethel/base:24' }),
   AETHEL_TAG: 'ledger-test',
   AETHEL_PORTS: '0',
   LEDGER_NORTH_PORT: String(north),
   LEDGER_SOUTH_PORT: String(south),
 };
-const PROJECT = [
-  '-p',
-  `aethel-ledger-${process.pid}`,
-  '-f',
-  'docker-compose.yml',
-  '-f',
-  'compose/ledger.yml',
-];
+const PROJECT = `aethel-ledger-${process.pid}`;
+const FILES = ['-f', 'docker-compose.yml', '-f', 'compose/ledger.yml'];
 const compose = (...words: readonly string[]): string =>
-  execFileSync('docker', ['compose', ...PROJECT, ...words], {
+  execFileSync('docker', ['compose', '-p', PROJECT, ...FILES, ...words], {
     cwd: ROOT,
     env,
     encoding: 'utf8',
     stdio: 'pipe',
   });
 
-// The hook of the test removes the project.
-process.on('SIGINT', () => undefined);
+afterAll(deferCleanUp('docker compose -p "$1" down --volumes --timeout 1', PROJECT));
 
-await it('pays a whole balance at one site, and gives the same outcome at the other after a restart', async (t) => {
-  t.after(() => compose('down', '--volumes', '--timeout', '1'));
+it('pays a whole balance at one site, and gives the same outcome at the other after a restart', async () => {
   compose('up', '--detach', '--build', '--scale', 'node=5');
   const token = compose('exec', '-T', 'north', 'cat', '/ledger/token').trim();
   const headers = { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' };
@@ -59,9 +49,9 @@ await it('pays a whole balance at one site, and gives the same outcome at the ot
     const { outcome, reason } = (await answer.json()) as Record<string, unknown>;
     return reason ?? outcome;
   };
-  assert.equal(await pay(north, 'north.1'), 'settled');
+  expect(await pay(north, 'north.1')).toBe('settled');
   compose('down');
   compose('up', '--detach', '--scale', 'node=5');
-  assert.equal(await pay(south, 'north.1'), 'settled');
-  assert.equal(await pay(south, 'south.1'), 'no-funds');
+  expect(await pay(south, 'north.1')).toBe('settled');
+  expect(await pay(south, 'south.1')).toBe('no-funds');
 });

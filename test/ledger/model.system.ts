@@ -1,11 +1,8 @@
-/** `npm run test:model`: Spin searches every state of ledger/model/ledger.pml. See `--help`. */
-import { execFile, spawnSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+/** Spin searches every state of ledger/model/ledger.pml. On Debian it needs the packages spin, gcc and libc6-dev. */
+import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { listenForInterrupts } from '../../chaos/kernel/interrupt.ts';
-import { EXIT } from '../support/tally.ts';
+import { newDirectory } from '../support/directory.ts';
 
 interface Search {
   readonly name: string;
@@ -54,58 +51,19 @@ const SEARCHES: readonly Search[] = [
 const MODEL = path.join(import.meta.dirname, '..', '..', 'ledger', 'model', 'ledger.pml');
 /** Far above what the searches need. One that reaches a limit fails. */
 const LIMITS = { depth: 100_000, megabytes: 1_000, ms: 300_000 };
-const HELP = `usage: npm run test:model [-- WORD]
 
-Checks the model of the ledger with Spin, in about a minute. Needs spin and gcc. WORD selects searches by name:
-
-${SEARCHES.map(({ name }) => `  ${name}`).join('\n')}
-
-Exit code: 0 all as expected, 1 a search failed or was incomplete, 2 bad usage, 3 Spin could not run.`;
-
-const [word = '', ...more] = process.argv.slice(2);
-const chosen = SEARCHES.filter(({ name }) => name.includes(word));
-if (word === '--help' || word === '-h') {
-  console.log(HELP);
-  process.exit(EXIT.ok);
-}
-if (more.length > 0 || chosen.length === 0) {
-  console.error(HELP);
-  process.exit(EXIT.usage);
-}
-for (const program of ['spin', 'gcc'])
-  if (spawnSync(program, ['--version']).error !== undefined) {
-    console.error(`${program} is missing. On Debian: apt-get install spin gcc libc6-dev`);
-    process.exit(EXIT.harness);
-  }
-
-const { signal, exitCode } = listenForInterrupts();
-const place = mkdtempSync(path.join(tmpdir(), 'aethel-model-'));
-try {
-  let failed = 0;
-  for (const [index, search] of chosen.entries()) {
-    process.stdout.write(`[${index + 1}/${chosen.length}] ${search.name} ... `);
-    const output = await verify(search);
-    const problem = problemOf(search, output);
-    if (problem === null) console.log(`ok, ${/(\S+) states, stored/.exec(output)?.[1]} states`);
-    else {
-      failed += 1;
-      console.log(`FAILED: ${problem}\n${output}`);
-      console.log(`For a trace, in an empty directory:\n  ${traceCommandOf(search)}\n`);
-    }
-  }
-  console.log(`${chosen.length - failed} of ${chosen.length} searches ended as expected`);
-  process.exitCode = failed === 0 ? EXIT.ok : EXIT.failed;
-} catch (error) {
-  if (!signal.aborted) console.error('\nSpin could not run:', error);
-  process.exitCode = signal.aborted ? exitCode() : EXIT.harness;
-} finally {
-  rmSync(place, { recursive: true, force: true, maxRetries: 3 });
-}
+it.each(SEARCHES.map((search) => [search.name, search] as const))('%s', async (_, search) => {
+  const output = await verify(search);
+  const problem = problemOf(search, output);
+  const hint = `For a trace, in an empty directory: ${traceCommandOf(search)}`;
+  expect(problem === null ? null : `${problem}\n${output}\n${hint}`).toBeNull();
+});
 
 /** Generates the verifier, compiles it and runs it. @returns its report */
 async function verify(search: Search): Promise<string> {
+  const place = newDirectory();
   const run = async (program: string, ...args: string[]): Promise<string> => {
-    const options = { cwd: place, env: { ...process.env, TMPDIR: place }, signal, timeout: LIMITS.ms };
+    const options = { cwd: place, env: { ...process.env, TMPDIR: place }, timeout: LIMITS.ms };
     return (await promisify(execFile)(program, args, options)).stdout;
   };
   await run('spin', ...definesOf(search), '-a', MODEL);
