@@ -2,7 +2,8 @@
 # compile cache of it; no build tools.
 #
 #   with a registry     docker build -t aethel/node:dev .
-#   without one         scripts/bootstrap/base-image.sh && docker build --build-arg BASE_IMAGE=aethel/base:24 -t aethel/node:dev .
+#   without one         scripts/bootstrap/base-image.sh
+#                       docker build --build-arg BASE_IMAGE=aethel/base:24 -t aethel/node:dev .
 #
 # Behind a proxy that intercepts TLS, where the base image does not trust it, add: --secret id=ca,src=/path/to/ca.pem
 ARG BASE_IMAGE=node:24-bookworm-slim

@@ -1,5 +1,5 @@
 /**
- * `npm run check -- traces`: replays the seeds of trace-hashes.json and compares their trace hashes. A change that claims
+ * Replays the seeds of trace-hashes.json and compares their trace hashes. A change that claims
  * to leave behaviour alone must leave all of them equal. After an intended change of behaviour, update them with
  * --write and say so in the commit. Exits 1 when a hash differs or a recorded run fails, 3 on a wrong argument.
  */

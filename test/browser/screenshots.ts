@@ -1,5 +1,5 @@
 /**
- * `npx node test/browser/screenshots.ts`: the pictures of docs/how-to/pitch.md and its Portuguese twin, taken of real nodes while they are
+ * The pictures of docs/how-to/pitch.md and its Portuguese twin, taken of real nodes while they are
  * broken and healed: English and dark, Portuguese and light, of the same moments. With `-- --containers`, it takes only
  * the picture of nodes in containers, which needs Docker. With `-- --zones`, it takes only that of zones. With
  * `-- --fifty`, it only prints how long the page's frames take on fifty containers.

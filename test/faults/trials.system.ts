@@ -1,5 +1,5 @@
 /**
- * `npm run test:system -- faults [-t TEXT]`: every variant of every fault takes effect and heals, in both real backends, while
+ * Every variant of every fault takes effect and heals, in both real backends, while
  * clients write. `heal` throws unless both are proven. What the doctor calls unsupported here is skipped.
  */
 import { Lab, lattice } from 'aethel-chaos';

@@ -16,7 +16,6 @@ import { keyUrl, talk } from '../support/talk.ts';
 export interface KillOptions {
   readonly rounds: number;
   readonly seed: number;
-  readonly progress: (line: string) => void;
   /** replies before a kill, at least; default 1 */
   readonly repliesMin?: number;
   /**
@@ -32,8 +31,6 @@ export interface KillReport {
   readonly acknowledged: number;
   /** requests under way when the node died: without any, nothing was tested */
   readonly interrupted: number;
-  /** of those, how many turned out to be done */
-  readonly survived: number;
   /** what was found wrong; none is as it should be */
   readonly violations: readonly string[];
 }
@@ -92,7 +89,6 @@ class Run {
   #port = 0;
   #kills = 0;
   #interrupted = 0;
-  #survived = 0;
 
   constructor(options: KillOptions) {
     this.#options = options;
@@ -142,12 +138,7 @@ class Run {
       await this.#checkSequences(round);
     }
     await this.#start();
-    const survived = await this.#compare(round);
-    this.#survived += survived;
-    this.#options.progress(
-      `round ${round}/${this.#options.rounds}: ${replies} replies, ${interrupted} interrupted, ` +
-        `${survived} of them done, ${this.#violations.length} violations`,
-    );
+    await this.#compare(round);
   }
 
   report(): KillReport {
@@ -155,7 +146,6 @@ class Run {
       kills: this.#kills,
       acknowledged: this.#writers.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
       interrupted: this.#interrupted,
-      survived: this.#survived,
       violations: this.#violations,
     };
   }
@@ -202,15 +192,12 @@ class Run {
     }
   }
 
-  /** @returns how many interrupted requests turned out to be done */
-  async #compare(round: number): Promise<number> {
+  async #compare(round: number): Promise<void> {
     const found = await entriesOf(this.#url);
-    let survived = 0;
     const known = new Set<string>();
     for (const writer of this.#writers) {
       for (const key of writer.keys) known.add(key);
-      const { isDone, violations } = writer.settle(found);
-      if (isDone) survived += 1;
+      const { violations } = writer.settle(found);
       for (const violation of violations) this.#violate(round, violation);
     }
     for (const [key, { version, value }] of found) {
@@ -222,7 +209,6 @@ class Run {
       }
       this.#versions.set(version, what);
     }
-    return survived;
   }
 
   #violate(round: number, what: string): void {

@@ -1,5 +1,5 @@
 /**
- * `npm run test:system -- secondday`: five replicas under docker compose, and what operators do to them later, while clients
+ * Five replicas under docker compose, and what operators do to them later, while clients
  * write. The tests are the steps of one story. After each, every replica must have every acknowledged write.
  * It uses the ports 8440 to 8455 of 127.0.0.1.
  */

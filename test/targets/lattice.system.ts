@@ -1,4 +1,4 @@
-/** Part of `npm run test:system -- targets`: the slots and the restart policy of docker-compose.yml must not mislead the lab. */
+/** The slots and the restart policy of docker-compose.yml must not mislead the lab. */
 import { LatticeClient } from '../../chaos/backends/client.ts';
 import type { LatticeNode } from '../../chaos/backends/containers/lattice-node.ts';
 import { startContainerCluster } from '../../chaos/backends/containers/lattice.ts';

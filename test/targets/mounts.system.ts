@@ -1,4 +1,4 @@
-/** Part of `npm run test:system -- targets`: the copy of a project writes to every kind of host mount, and the host is intact. */
+/** The copy of a project writes to every kind of host mount, and the host is intact. */
 import { readlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Lab } from 'aethel-chaos';

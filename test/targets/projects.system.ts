@@ -1,5 +1,5 @@
 /**
- * `npm run test:system -- targets`: the lab as its users meet it, on real containers. It gets three compose projects that it
+ * The lab as its users meet it, on real containers. It gets three compose projects that it
  * knows nothing about, injects every kind of fault, and must notice planted defects.
  */
 import { mkdtempSync, writeFileSync } from 'node:fs';

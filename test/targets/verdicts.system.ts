@@ -1,5 +1,5 @@
 /**
- * Part of `npm run test:system -- targets`: small broken projects must get the right verdict from the right checker, and their
+ * Small broken projects must get the right verdict from the right checker, and their
  * repaired twins must pass. Each is broken/app.ts, alone or behind broken/front.ts, with one defect or with none.
  */
 import { Lab } from 'aethel-chaos';

@@ -221,6 +221,6 @@ async function dockerBuild(args: readonly string[], signal: AbortSignal | undefi
   if (code === 0) return;
   throw new BackendUnavailableError(
     `docker build failed\n${lines.join('\n')}\nthe image cannot be built`,
-    `where no registry can be reached, ${IS_PACKAGED ? 'set AETHEL_BASE_IMAGE' : 'run scripts/bootstrap/base-image.sh first'}`,
+    `without a registry, ${IS_PACKAGED ? 'set AETHEL_BASE_IMAGE' : 'run scripts/bootstrap/base-image.sh'}`,
   );
 }
