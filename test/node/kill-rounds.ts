@@ -197,7 +197,7 @@ class Run {
     const known = new Set<string>();
     for (const writer of this.#writers) {
       for (const key of writer.keys) known.add(key);
-      const { violations } = writer.settle(found);
+      const violations = writer.settle(found);
       for (const violation of violations) this.#violate(round, violation);
     }
     for (const [key, { version, value }] of found) {
@@ -265,10 +265,7 @@ class Writer {
   }
 
   /** Compares with what the node holds now, and goes on from there. */
-  settle(found: ReadonlyMap<string, Entry>): {
-    readonly isDone: boolean;
-    readonly violations: readonly string[];
-  } {
+  settle(found: ReadonlyMap<string, Entry>): readonly string[] {
     const violations: string[] = [];
     const { open } = this;
     this.open = null;
@@ -294,7 +291,7 @@ class Writer {
         version: entry?.version ?? null,
       });
     }
-    return { isDone, violations };
+    return violations;
   }
 
   #attempt(): Attempt {
