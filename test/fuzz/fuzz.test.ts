@@ -22,7 +22,9 @@ it.each<[string, () => Fuzzer | Promise<Fuzzer>]>([
   '%s',
   async (_, open) => {
     const fuzzer = await open();
-    expect(await firstFailure(fuzzer).finally(fuzzer.close)).toBeNull();
+    const failure = await firstFailure(fuzzer);
+    await fuzzer.close?.();
+    expect(failure).toBeNull();
   },
   DURATION_MS + 60_000,
 );
