@@ -48,7 +48,7 @@ if (!hasCosign) process.stderr.write('no cosign here: no foreign verifier checks
     return loadKey(`${pack}.${name}.key`);
   }
 
-  /** The command of docs/RESILIENCE.md. */
+  /** The command of docs/how-to/evidence.md. */
   function cosign(signer: string) {
     writeFileSync(`${pack}.pem`, keyOf(signer).publicKey.export({ type: 'spki', format: 'pem' }));
     const options = ['--key', `${pack}.pem`, '--signature', envelopeFileOf(pack), '--insecure-ignore-tlog'];
