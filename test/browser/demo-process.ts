@@ -18,12 +18,9 @@ export interface DemoProcess {
   end(): Promise<string>;
 }
 
-export async function startDemo(
-  args: readonly string[] = [],
-  budgetMs = START_BUDGET_MS,
-): Promise<DemoProcess> {
+export async function startDemo(): Promise<DemoProcess> {
   const startedAt = performance.now();
-  const child = spawn(process.execPath, [MAIN, '--port', '0', '--lang', 'en', ...args], {
+  const child = spawn(process.execPath, [MAIN, '--port', '0', '--lang', 'en'], {
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let output = '';
@@ -34,9 +31,9 @@ export async function startDemo(
       if (child.exitCode !== null) throw new Error(`the demo ended with ${child.exitCode}:\n${output}`);
       return /http:\/\/127\.0\.0\.1:\d+/.exec(output)?.[0] ?? null;
     },
-    { everyMs: 20, budgetMs },
+    { everyMs: 20, budgetMs: START_BUDGET_MS },
   );
-  if (url === null) throw new Error(`no link within ${budgetMs} ms:\n${output}`);
+  if (url === null) throw new Error(`no link within ${START_BUDGET_MS} ms:\n${output}`);
   return {
     url,
     startMs: performance.now() - startedAt,
