@@ -65,7 +65,7 @@ RUN export NODE_COMPILE_CACHE=/tmp/compiled AETHEL_STATE_DIR=/tmp/state; \
     kill "$!" && wait "$!" && chmod -R a+rX /tmp/compiled && test -n "$(ls /tmp/compiled)"
 
 FROM bare AS node
-# docs/how-to/contribute.md, "Releases", shows how to set these.
+# `npm run release` sets these.
 ARG AETHEL_REVISION=unknown
 ARG AETHEL_VERSION=dev
 ARG BASE_IMAGE

@@ -1,6 +1,6 @@
 # A lattice on several machines, with Docker Swarm. docs/how-to/swarm.md has the steps.
 #
-#   AETHEL_IMAGE=registry.example/aethel/node:0.1.0 docker stack deploy -c compose/stack.yml aethel
+#   AETHEL_IMAGE=registry.example/aethel/node:VERSION docker stack deploy -c compose/stack.yml aethel
 #
 # `docker stack deploy` reads no `.env` and remembers nothing, so give it the same variables every time:
 #

@@ -1,168 +1,138 @@
 /**
- * `npm run release [-- --out DIRECTORY] [--draft]`: builds the files of a release, in release/ by default. The same
- * commit gives the same bytes on every machine with the same platform. A draft may be built from files that are not
- * committed.
- *
- *   aethel-lattice-VERSION.tgz   the node as an npm package that needs nothing else: `npm install -g FILE`, `aethel`;
- *                                or `import { createNode } from 'aethel-lattice'`
- *   sbom.cdx.json                all packages in it (CycloneDX 1.5)
- *   provenance.json              which commit, Node and lock file it was built from (in-toto, SLSA provenance v1)
- *   SHA256SUMS                   of these three
+ * `npm run release`: builds the files of a release, and publishes nothing. See `--help`. The files are built in a
+ * temporary directory, so a run that fails or is interrupted leaves the output directory as it was.
  */
-import { execFileSync } from 'node:child_process';
-import { createHash } from 'node:crypto';
-import { globSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import {
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
+import { setImmediate } from 'node:timers/promises';
+import { Command, Option } from 'commander';
+import { connectEngine } from '../chaos/backends/containers/engine.ts';
+import { errorMessage } from '../chaos/kernel/error-message.ts';
+import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
+import project from '../package.json' with { type: 'json' };
+import { ROOT, run, writeJson } from './packing.ts';
+import { PARTS } from './release-parts.ts';
+import { versionMismatches } from './versions.ts';
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url));
-/** Source maps use paths relative to this directory, so its place must be the same on every machine. */
-const PACKAGE = path.join(ROOT, '.release');
-const BUILD_TYPE = 'https://slsa.dev/provenance/v1#npm-run-release';
+const SUMS = 'SHA256SUMS';
+const PROVENANCE = 'provenance.json';
+const EXIT_USAGE = 2;
 
-interface Manifest {
-  readonly name: string;
-  readonly version: string;
-  readonly description: string;
-  readonly license: string;
-  readonly engines: Readonly<Record<string, string>>;
+const { only, out, draft } = new Command('npm run release --')
+  .description(`Builds version ${project.version}: all parts, ${PROVENANCE} and ${SUMS}. Publishes nothing.`)
+  .addOption(
+    new Option(
+      '--only <part...>',
+      'only these parts and their checksums; allows uncommitted changes',
+    ).choices(PARTS.map(({ name }) => name)),
+  )
+  .option('--out <directory>', 'where the files go', 'release')
+  .option('--draft', 'allow uncommitted changes; the provenance records that')
+  .addHelpText(
+    'after',
+    `\nParts:\n${PARTS.map(({ name, file }) => `  ${name.padEnd(11)}${file}`).join('\n')}`,
+  )
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_USAGE))
+  .parse()
+  .opts<{ only?: readonly string[]; out: string; draft?: true }>();
+const parts = PARTS.filter(({ name }) => only?.includes(name) ?? true);
+const { signal, exitCode } = listenForInterrupts();
+
+try {
+  await checkPreconditions();
+  await release();
+} catch (error) {
+  console.error(signal.aborted ? 'Interrupted. No file was written.' : errorMessage(error));
+  process.exitCode = signal.aborted ? exitCode() : 1;
 }
 
-const run = (command: string, ...args: readonly string[]): string =>
-  execFileSync(command, args, { cwd: ROOT, encoding: 'utf8', maxBuffer: 64 * 1_024 * 1_024 });
-const sha256 = (bytes: Uint8Array | string): string => createHash('sha256').update(bytes).digest('hex');
-const json = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
-
-const { values } = parseArgs({
-  options: { out: { type: 'string', default: path.join(ROOT, 'release') }, draft: { type: 'boolean' } },
-});
-const out = path.resolve(values.out);
-const changed = run('git', 'status', '--porcelain').trim();
-if (changed !== '' && values.draft !== true) {
-  console.error(`A release is built from a commit, and these files differ from it:\n${changed}`);
-  process.exit(1);
-}
-const manifest = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as Manifest;
-const [commit = '', committedAt = ''] = run('git', 'log', '-1', '--format=%H %cI').trim().split(' ');
-
-mkdirSync(out, { recursive: true });
-const names = [packNode(), writeSbom()];
-names.push(writeProvenance(names));
-writeFileSync(path.join(out, 'SHA256SUMS'), names.map((name) => `${digestOf(name)}  ${name}\n`).join(''));
-console.log(`${manifest.name} ${manifest.version} from ${commit} in ${out}:`);
-console.log(readFileSync(path.join(out, 'SHA256SUMS'), 'utf8').trimEnd());
-
-/** The bundle as an npm package. It includes its native packages, so installing it fetches nothing. */
-function packNode(): string {
-  try {
-    // A killed release leaves files that the build refuses to delete.
-    rmSync(PACKAGE, { recursive: true, force: true });
-    run(process.execPath, 'scripts/build.ts', PACKAGE, '--library');
-    declareTypes();
-    const { name, version, description, license, engines } = manifest;
-    const bundled = packagesIn(path.join(PACKAGE, 'node_modules'));
-    writeFileSync(
-      path.join(PACKAGE, 'package.json'),
-      json({
-        name,
-        version,
-        description,
-        license,
-        engines,
-        type: 'module',
-        bin: { aethel: 'aethel-node.mjs' },
-        exports: { types: './create-node.d.ts', default: './create-node.mjs' },
-        os: [process.platform],
-        cpu: [process.arch],
-        dependencies: bundled,
-        bundleDependencies: Object.keys(bundled),
-      }),
+async function checkPreconditions(): Promise<void> {
+  const mismatches = versionMismatches();
+  if (mismatches.length > 0) throw new Error(mismatches.join('\n'));
+  const changes = only === undefined ? await uncommittedChanges() : '';
+  if (changes !== '' && draft !== true)
+    throw new Error(`A release is built from a commit. Commit these changes, or add --draft:\n${changes}`);
+  if (!parts.some(({ name }) => name === 'image')) return;
+  await connectEngine().catch((error: unknown) => {
+    throw new Error(
+      `The image needs Docker; --only builds the other parts without it.\n${errorMessage(error)}`,
     );
-    const packed = run('npm', 'pack', PACKAGE, '--ignore-scripts', '--json', '--pack-destination', out);
-    const [{ filename = '' } = {}] = JSON.parse(packed) as readonly { readonly filename?: string }[];
-    return filename;
+  });
+}
+
+function uncommittedChanges(): Promise<string> {
+  return run('git', 'status', '--porcelain');
+}
+
+async function release(): Promise<void> {
+  // Source maps hold relative paths, so the directory must be at the same depth of the checkout on every machine.
+  const stage = mkdtempSync(path.join(ROOT, '.release-'));
+  const digestOf = (file: string): string => hash('sha256', readFileSync(path.join(stage, file)));
+  try {
+    for (const [index, { name, file, build }] of parts.entries()) {
+      signal.throwIfAborted();
+      console.log(`[${index + 1}/${parts.length}] ${file}`);
+      const directory = path.join(stage, name);
+      mkdirSync(directory);
+      await build({ file: path.join(stage, file), directory, signal });
+    }
+    const files = parts.map(({ file }) => file);
+    if (only === undefined) {
+      const subject = files.map((name) => ({ name, digest: { sha256: digestOf(name) } }));
+      writeJson(path.join(stage, PROVENANCE), await provenanceOf(subject));
+      files.push(PROVENANCE);
+    }
+    writeFileSync(path.join(stage, SUMS), files.map((file) => `${digestOf(file)}  ${file}\n`).join(''));
+    // Lets a pending signal arrive. The rest is synchronous, so Ctrl-C cannot leave half of the files.
+    await setImmediate(null, { signal });
+    deliver(stage, [...files, SUMS]);
   } finally {
-    rmSync(PACKAGE, { recursive: true, force: true });
+    rmSync(stage, { recursive: true, force: true });
   }
 }
 
-/** Keeps only create-node.d.ts, which holds all the types of the library's one function. */
-function declareTypes(): void {
-  const all = path.join(PACKAGE, 'types');
-  const options = [
-    '--declaration',
-    '--emitDeclarationOnly',
-    '--noEmit',
-    'false',
-    '--rootDir',
-    '.',
-    '--outDir',
-    all,
-  ];
-  run('npx', 'tsc', '-p', 'scripts/library.tsconfig.json', ...options);
-  const [found] = globSync('**/create-node.d.ts', { cwd: all });
-  renameSync(path.join(all, found ?? ''), path.join(PACKAGE, 'create-node.d.ts'));
-  rmSync(all, { recursive: true });
-}
-
-/** @returns the versions of the packages in node_modules */
-function packagesIn(modules: string): Readonly<Record<string, string>> {
-  const folders = readdirSync(modules).flatMap((name) =>
-    name.startsWith('@') ? readdirSync(path.join(modules, name)).map((inner) => `${name}/${inner}`) : [name],
-  );
-  return Object.fromEntries(
-    folders.toSorted().map((name) => {
-      const { version } = JSON.parse(
-        readFileSync(path.join(modules, name, 'package.json'), 'utf8'),
-      ) as Manifest;
-      return [name, version];
-    }),
-  );
-}
-
-/** npm's own list, without what differs from run to run. */
-function writeSbom(): string {
-  const sbom = JSON.parse(run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--omit', 'dev')) as Sbom;
-  delete sbom.serialNumber;
-  sbom.metadata.timestamp = committedAt;
-  sbom.metadata.component.name = manifest.name;
-  return write('sbom.cdx.json', sbom);
-}
-
-interface Sbom {
-  serialNumber?: string;
-  readonly metadata: { timestamp: string; readonly component: { name: string } };
-}
-
-function writeProvenance(subjects: readonly string[]): string {
-  return write('provenance.json', {
+/** An in-toto statement with SLSA provenance v1. */
+async function provenanceOf(subject: readonly object[]): Promise<object> {
+  return {
     _type: 'https://in-toto.io/Statement/v1',
-    subject: subjects.map((name) => ({ name, digest: { sha256: digestOf(name) } })),
+    subject,
     predicateType: 'https://slsa.dev/provenance/v1',
     predicate: {
       buildDefinition: {
-        buildType: BUILD_TYPE,
+        buildType: 'https://slsa.dev/provenance/v1#npm-run-release',
         externalParameters: { command: 'npm ci && npm run release' },
         internalParameters: { node: process.version, platform: `${process.platform}-${process.arch}` },
         resolvedDependencies: [
-          { name: 'source', digest: { gitCommit: commit }, annotations: { isDraft: changed !== '' } },
+          {
+            name: 'source',
+            digest: { gitCommit: await run('git', 'rev-parse', 'HEAD') },
+            annotations: { isDraft: (await uncommittedChanges()) !== '' },
+          },
           {
             name: 'package-lock.json',
-            digest: { sha256: sha256(readFileSync(path.join(ROOT, 'package-lock.json'))) },
+            digest: { sha256: hash('sha256', readFileSync(path.join(ROOT, 'package-lock.json'))) },
           },
         ],
       },
       runDetails: { builder: { id: process.env['AETHEL_BUILDER'] ?? 'urn:aethel:builder:unnamed' } },
     },
-  });
+  };
 }
 
-function write(name: string, content: unknown): string {
-  writeFileSync(path.join(out, name), json(content));
-  return name;
-}
-
-function digestOf(name: string): string {
-  return sha256(readFileSync(path.join(out, name)));
+/** Deletes nothing, because `--out` may name any directory. */
+function deliver(stage: string, files: readonly string[]): void {
+  mkdirSync(out, { recursive: true });
+  for (const file of files) copyFileSync(path.join(stage, file), path.join(out, file));
+  console.log(`Wrote ${files.length} files to ${path.resolve(out)}.`);
+  const others = readdirSync(out).filter((file) => !files.includes(file));
+  if (others.length > 0) console.log(`Not from this run, and not in ${SUMS}: ${others.join(', ')}`);
 }

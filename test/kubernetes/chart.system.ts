@@ -1,8 +1,7 @@
 /** Helm and real API servers judge the chart. They come from conda-forge, so without micromamba nothing is tested. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { parse, parseAllDocuments } from 'yaml';
+import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
-import project from '../../package.json' with { type: 'json' };
 import { hasMicromamba } from '../support/conda.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startApiServer, type ApiServer } from './api-server.ts';
@@ -54,14 +53,6 @@ describeWithTools('the chart', () => {
     const rendered = `${HEADER}\n${(await render()).replaceAll(/\n+/g, '\n')}\n`;
     if (process.env['UPDATE'] === '1') writeFileSync(MANIFESTS, rendered);
     expect(readFileSync(MANIFESTS, 'utf8')).toBe(rendered);
-  });
-
-  it('has the version of package.json', () => {
-    const { version } = project;
-    expect(parse(readFileSync(`${CHART}/Chart.yaml`, 'utf8'))).toMatchObject({
-      version,
-      appVersion: version,
-    });
   });
 
   it('keeps the digits of a large number in settings', async () => {

@@ -1,21 +1,152 @@
-/** `npm run test:system -- package`: the package aethel-chaos as its users get it. Needs a Docker engine and npm's registry. */
-import { existsSync } from 'node:fs';
+/** One real release, and each of its files as users get it. Needs a Docker engine and npm's registry. */
+import { chmodSync, copyFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { poll } from '../../chaos/kernel/poll.ts';
+import { VERSION } from '../../node/version.ts';
+import { deadLinks } from '../../scripts/docs/links.ts';
+import { ROOT } from '../../scripts/packing.ts';
+import { TOOLS } from '../kubernetes/tools.ts';
+import { docker, run } from '../secondday/docker.ts';
+import { CLUSTER_KEY } from '../support/cluster-keys.ts';
+import { hasMicromamba } from '../support/conda.ts';
+import { newDirectory } from '../support/directory.ts';
+import { simulatedPack } from '../support/lab/simulated-pack.ts';
 import { Project } from './project.ts';
 
 const TSC = 'tsc --strict --target esnext --types node,jest';
 const ENDINGS = 'jest cjs/endings.test.js --testNamePattern';
 const WAIT = { everyMs: 500, budgetMs: 150_000 };
+const SET_UP_MS = 1_200_000;
+const IMAGE = `aethel/node:${VERSION}`;
+const PROGRAM = `
+import { LatticeClient } from 'aethel-client';
+import { createNode } from 'aethel-lattice';
 
+const settings = {
+  AETHEL_CLUSTER_KEY: '${CLUSTER_KEY}',
+  AETHEL_STATE_DIR: 'state',
+  AETHEL_HTTP_PORT: '0',
+  AETHEL_P2P_LISTEN: '/ip4/127.0.0.1/tcp/0',
+  AETHEL_LOG_LEVEL: 'error',
+};
+const first = await createNode(settings);
+await new LatticeClient({ endpoints: first.url }).put('answer', { n: 42 });
+await first.stop();
+const second = await createNode(settings);
+const entry = await new LatticeClient({ endpoints: second.url }).get<{ n: number }>('answer');
+console.log(entry?.value.n, second.peerId === first.peerId);
+await second.stop();
+// @ts-expect-error
+entry?.value.m;
+`;
+
+const release = newDirectory();
+const tarball = (name: string): string => path.join(release, `${name}-${VERSION}.tgz`);
+/** has the lab and the test runners */
 const project = new Project();
+/** has the node and the client, and nothing else */
+const application = new Project();
 
 beforeAll(async () => {
-  await project.install();
+  chmodSync(release, 0o755);
+  await build(release, '--draft');
+  await application.install(`--offline ${tarball('aethel-lattice')} ${tarball('aethel-client')}`);
+  await project.installLab(tarball('aethel-chaos'));
   project.write('jest.config.json', JSON.stringify({ testMatch: ['**/*.test.js'] }));
   await project.succeeds(`${TSC} --module nodenext --skipLibCheck cjs/*.ts esm/*.ts`);
+}, SET_UP_MS);
+afterAll(() => {
+  project.remove();
+  application.remove();
 });
-afterAll(() => project.remove());
+
+describe('the release', () => {
+  it('has the checksum and the provenance of every file', async () => {
+    const checked = await run('sha256sum', ['--check', '--strict', 'SHA256SUMS'], { cwd: release });
+    const files = readdirSync(release).filter((file) => file !== 'SHA256SUMS');
+    expect(new Set(checked.split('\n'))).toEqual(new Set(files.map((file) => `${file}: OK`)));
+    const subject = sumsIn(release).filter(({ name }) => name !== 'provenance.json');
+    expect(JSON.parse(read(release, 'provenance.json'))).toMatchObject({ subject });
+    expect(read(release, 'sbom.cdx.json')).toContain('pkg:npm/lmdb@');
+    expect(read(release, 'CHANGELOG.md')).toContain(`## ${VERSION}`);
+  });
+
+  it('has the same bytes when it is built again, except for the image', async () => {
+    const again = newDirectory();
+    await build(again, '--only', 'node', 'client', 'lab', 'chart', 'changelog', 'sbom');
+    expect(sumsIn(again)).toEqual(sumsIn(release).slice(0, 6));
+  });
+
+  it.each([
+    ['aethel-lattice', '>=24', application],
+    ['aethel-client', '>=20.3', application],
+    ['aethel-chaos', '>=24', project],
+  ])('has %s for Node %s, with a README and no dead link', (name, node, { directory }) => {
+    const folder = path.join(directory, 'node_modules', name);
+    const manifest: unknown = JSON.parse(read(folder, 'package.json'));
+    expect(manifest).toMatchObject({ version: VERSION, license: 'UNLICENSED', engines: { node } });
+    expect(readdirSync(folder)).toContain('README.md');
+    expect(deadLinks(readdirSync(folder), (page) => read(folder, page))).toEqual([]);
+  });
+
+  it('has a node that keeps what a type-checked client writes', async () => {
+    expect((await application.succeeds('aethel --version')).stdout).toContain(VERSION);
+    application.write('program.mts', PROGRAM);
+    const tsc = path.join(project.directory, 'node_modules/.bin/tsc');
+    await application.succeeds(`${tsc} --strict --target es2022 --module nodenext program.mts`);
+    expect((await application.succeeds('node program.mjs')).stdout).toBe('42 true\n');
+  });
+
+  it('has an image that serves, and says its version', async () => {
+    const hadImage = (await docker(['images', '--quiet', IMAGE])) !== '';
+    const archive = path.join(release, `aethel-node-${VERSION}.image.tar.gz`);
+    expect(await docker(['load', '--input', archive])).toContain(`Loaded image: ${IMAGE}`);
+    const key = `--env=AETHEL_CLUSTER_KEY=${CLUSTER_KEY}`;
+    const id = await docker(['run', '--detach', '--publish=127.0.0.1::8000', key, IMAGE]);
+    try {
+      const url = `http://${await docker(['port', id, '8000'])}`;
+      await poll(
+        () =>
+          fetch(`${url}/ready`).then(
+            ({ ok }) => ok || null,
+            () => null,
+          ),
+        WAIT,
+      );
+      await docker(['exec', id, 'aethel', 'put', 'answer', '42']);
+      expect(await (await fetch(`${url}/api/lattice/state/answer`)).json()).toMatchObject({ value: 42 });
+      expect(await (await fetch(`${url}/openapi.json`)).json()).toMatchObject({ info: { version: VERSION } });
+      expect(await docker(['inspect', id])).toContain(`"org.opencontainers.image.version": "${VERSION}"`);
+    } finally {
+      await docker(['rm', '--force', id]);
+      if (!hadImage) await docker(['rmi', IMAGE]);
+    }
+  });
+
+  (hasMicromamba() ? it : it.skip)('has a chart that Helm renders with that image', async () => {
+    const rendered = await render(tarball('aethel'));
+    expect(rendered).toContain(`image: "${IMAGE}"`);
+    expect(rendered).toBe(await render(path.join(ROOT, 'kubernetes/chart')));
+  });
+
+  it('has a lab without the node, which verifies packs and offers only what works there', async () => {
+    expect(project.read('node_modules/aethel-chaos/package.json')).not.toMatch(/libp2p|lmdb|express/);
+    copyFileSync(simulatedPack(), path.join(project.directory, 'pack.tar.gz'));
+    expect(await project.start('aethel-chaos verify pack.tar.gz').ended).toMatchObject({ code: 2 });
+    const { code, stderr } = await project.start('aethel-chaos run').ended;
+    expect([code, stderr]).toEqual([3, expect.stringContaining('needs --target')]);
+    const help = await project.succeeds(
+      'aethel-chaos --help; aethel-chaos help run; aethel-chaos help mutants',
+    );
+    expect(help.stdout).not.toMatch(/adversaries|--cluster|--patch|ledger/);
+  });
+
+  it('has a lab that refuses an old Node', async () => {
+    project.write('old.cjs', 'Object.defineProperty(process.versions, "node", { value: "20.1.0" })');
+    const ended = await project.start('aethel-chaos', { NODE_OPTIONS: '--require ./old.cjs' }).ended;
+    expect(ended).toMatchObject({ code: 3, stderr: 'aethel-chaos needs Node 24 or newer, not 20.1.0\n' });
+  });
+});
 
 it.concurrent.each([
   ['jest with CommonJS', `jest --maxWorkers 2 cjs/crash cjs/containers`, 2],
@@ -51,8 +182,8 @@ it.concurrent('drafts, checks and runs a target with --json', async () => {
     experiments: [expect.any(String)],
   });
   project.write('kill.yml', 'name: kill\nhypothesis: It recovers.\nsteps: [{ kill: store, for: 1s }]\n');
-  const run = await json('run kill.yml --target resilience/target.yml --seed 3');
-  expect(run).toMatchObject({
+  const result = await json('run kill.yml --target resilience/target.yml --seed 3');
+  expect(result).toMatchObject({
     exitCode: 0,
     verdict: 'pass',
     seed: 3,
@@ -97,12 +228,29 @@ it.concurrent.each(['node16', 'preserve'])('has sound declarations for --module 
 it.concurrent('answers --help, --version and doctor to a user who is not root', async () => {
   expect((await project.succeeds('id -u')).stdout).not.toBe('0\n');
   expect((await project.succeeds('npx aethel-chaos --help')).stdout).toMatch(/explore.*doctor/s);
-  expect((await project.succeeds('npx aethel-chaos --version')).stdout).toMatch(/^\d+\.\d+\.\d+\n$/);
+  expect((await project.succeeds('npx aethel-chaos --version')).stdout).toBe(`${VERSION}\n`);
   const checks = ['engine', 'compose', 'kill', 'partition'].map((what) =>
     expect.objectContaining({ what, ok: true }),
   );
   expect(await json('doctor')).toEqual({ exitCode: 0, checks: expect.arrayContaining(checks) });
 });
+
+function build(out: string, ...args: readonly string[]): Promise<string> {
+  return run('npm', ['run', 'release', '--', '--out', out, ...args], { cwd: ROOT, timeout: SET_UP_MS });
+}
+
+function sumsIn(directory: string) {
+  const lines = read(directory, 'SHA256SUMS').matchAll(/^(\w+) {2}(.+)$/gm);
+  return Array.from(lines, ([, sha256, name]) => ({ name, digest: { sha256 } }));
+}
+
+function read(directory: string, file: string): string {
+  return readFileSync(path.join(directory, file), 'utf8');
+}
+
+function render(chart: string): Promise<string> {
+  return run(TOOLS.helm(), ['template', 'aethel', chart], { cwd: newDirectory() });
+}
 
 async function json(line: string): Promise<unknown> {
   return JSON.parse((await project.succeeds(`aethel-chaos ${line} --json`)).stdout);

@@ -1,4 +1,4 @@
-/** An empty project with the lab's tarball, the examples of its README, and a user who is not root. Linux only. */
+/** An empty project in which a user who is not root installs packages. Linux only. */
 import { execFileSync, spawn } from 'node:child_process';
 import {
   copyFileSync,
@@ -12,10 +12,9 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
-import { fileURLToPath } from 'node:url';
+import manifest from '../../package.json' with { type: 'json' };
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const TOOLS = ['jest', 'typescript', 'testcontainers', '@types/jest', '@types/node'];
+const TOOLS = ['jest', 'typescript', 'testcontainers', '@types/jest', '@types/node'] as const;
 const VITEST = 'vitest@5.1.2';
 /** An example is a block whose first line is a comment with the name of its file. */
 const EXAMPLE = /^```\w+\n((?:#|\/\/) ([\w.]+)\n.*?)^```/gms;
@@ -32,22 +31,18 @@ export class Project {
   readonly #home = mkdtempSync(path.join(tmpdir(), 'aethel-package-'));
   readonly directory = path.join(this.#home, 'project');
 
-  /** The tests of the README are put in both cjs/ and esm/, whose package.json decides what tsc makes of them. */
-  async install(): Promise<void> {
-    const tarball = String(
-      execFileSync(process.execPath, ['scripts/build-lab.ts', this.#home], { cwd: ROOT }),
-    );
+  async install(words: string): Promise<void> {
     // The user may not be able to read the checkout's Node.
     copyFileSync(process.execPath, path.join(this.#home, 'node'));
-    const { devDependencies } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as {
-      readonly devDependencies: Readonly<Record<string, string>>;
-    };
-    const tools = TOOLS.map((name) => `${name}@${devDependencies[name]}`).join(' ');
     this.write('package.json', '{}');
     if (IS_ROOT) execFileSync('chown', ['-R', String(NOBODY), this.#home]);
-    await this.succeeds(
-      `npm install --save-dev --ignore-scripts --no-audit ${tarball.trim()} ${tools} ${VITEST}`,
-    );
+    await this.succeeds(`npm install --no-audit ${words}`);
+  }
+
+  /** The tests of the README are put in both cjs/ and esm/, whose package.json decides what tsc makes of them. */
+  async installLab(tarball: string): Promise<void> {
+    const tools = TOOLS.map((name) => `${name}@${manifest.devDependencies[name]}`).join(' ');
+    await this.install(`--save-dev --ignore-scripts ${tarball} ${tools} ${VITEST}`);
     await this.succeeds('mkdir cjs esm broken');
     this.write('cjs/package.json', '{ "type": "commonjs" }');
     this.write('esm/package.json', '{ "type": "module" }');

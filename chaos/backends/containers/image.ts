@@ -93,13 +93,8 @@ async function ensureImage(
   const present = await inspectImage(engine, name);
   if (present !== null && present.labels[SOURCE_LABEL] === source) return present.id;
   progress(`building ${name} on ${base.name}`);
-  const ca = process.env['NODE_EXTRA_CA_CERTS'];
-  const secrets = ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
   const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', name];
-  await dockerBuild(
-    ['--build-arg', `BASE_IMAGE=${base.name}`, ...names, ...args, ...secrets, context],
-    signal,
-  );
+  await buildOnBase(base, [...names, ...args, context], signal);
   const built = await inspectImage(engine, name);
   if (built === null)
     throw new BackendUnavailableError(`${name} is not there after its build`, 'see docker images');
@@ -157,9 +152,20 @@ interface BaseImage {
   readonly id: string;
 }
 
-async function baseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
+export async function baseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
   const name = (await localBaseImage(engine)) ?? PUBLIC_BASE;
   return { name, id: (await inspectImage(engine, name))?.id ?? '' };
+}
+
+/** `docker build`, with the certificates that this process trusts. Throws BackendUnavailableError. */
+export function buildOnBase(
+  base: BaseImage,
+  args: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const ca = process.env['NODE_EXTRA_CA_CERTS'];
+  const secrets = ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
+  return dockerBuild(['--build-arg', `BASE_IMAGE=${base.name}`, ...secrets, ...args], signal);
 }
 
 interface Image {

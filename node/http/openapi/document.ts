@@ -6,6 +6,7 @@
  */
 import * as z from 'zod';
 import { statusOf, titleOf } from '../../errors.ts';
+import { VERSION } from '../../version.ts';
 import { CALLS, problemsOf, TAGS, type Call } from './calls.ts';
 import { EXAMPLES } from './examples.ts';
 import * as schemas from '../schemas.ts';
@@ -33,7 +34,7 @@ export function openApiDocument(): Readonly<Record<string, unknown>> {
     openapi: '3.1.0',
     info: {
       title: 'Aethel Lattice',
-      version: '1',
+      version: VERSION,
       description:
         'A replicated key-value state with a Merkle root. The nodes exchange it over two lungs, P2P and ' +
         'HTTP.\n\nSuccessful answers are JSON with `"success": true`. Failures are ' +
