@@ -1,5 +1,5 @@
-/** `test/vectors/member-v1.json`: certificates of membership. `UPDATE_VECTORS=1` writes the file anew. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/** `test/vectors/member-v1.json`: certificates of membership. */
+import { readFileSync } from 'node:fs';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { NodeId } from '../ids.ts';
 import { CERTIFICATE, certificateKey, isValid, partiesOf } from './certificate.ts';
@@ -28,7 +28,6 @@ it('the vectors of certificates are kept to', () => {
       record: Buffer.from(record.bytes).toString('hex'),
     },
   ];
-  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   expect(made).toEqual(JSON.parse(readFileSync(FILE, 'utf8')));
 });
 

@@ -1,5 +1,5 @@
-/** `test/vectors/ack-v1.json`: acknowledgements. `UPDATE_VECTORS=1` writes the file anew. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/** `test/vectors/ack-v1.json`: acknowledgements. */
+import { readFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../test/support/records.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import { acknowledgerOf, ackStatement, isAcknowledgement } from './acknowledgement.ts';
@@ -25,7 +25,6 @@ it('the vectors of acknowledgements are kept to', () => {
     statement: hexOf(ackStatement(bob.id, some)),
     signature: hexOf(acknowledge(some, 0)),
   }));
-  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   expect(made).toEqual(JSON.parse(readFileSync(FILE, 'utf8')));
 });
 

@@ -1,8 +1,8 @@
 /**
  * `test/vectors/merge-v1.json`: records of one key in the order of arrival, and what lives afterwards, the winner
- * first. `UPDATE_VECTORS=1` writes the file anew.
+ * first.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ANYBODY } from './context.ts';
 import { mergeKey, winnerOf } from './merge.ts';
@@ -68,7 +68,6 @@ const cases: readonly (readonly [string, readonly VerifiedRecord[]])[] = [
 
 describe('the merge vectors', () => {
   const made = cases.map(([name, records]) => vectorOf(name, records));
-  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   const kept = JSON.parse(readFileSync(FILE, 'utf8')) as readonly Vector[];
 
   it('are those in the file', () => {

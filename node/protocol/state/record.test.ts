@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { CODE_POINT } from '../../../test/support/code-point.ts';
 import { CodecError } from '../codec.ts';
@@ -36,9 +36,6 @@ describe('record', () => {
 
   it('keeps to the published vectors', () => {
     const vectors = goldenVectors();
-    // A new version of the format: UPDATE_VECTORS=1.
-    if (process.env['UPDATE_VECTORS'] === '1')
-      writeFileSync(VECTORS, `${JSON.stringify(vectors, null, 2)}\n`);
     expect(vectors).toEqual(JSON.parse(readFileSync(VECTORS, 'utf8')));
     for (const { bytes, id } of vectors) {
       const record = decodeRecord(Buffer.from(bytes, 'hex'));

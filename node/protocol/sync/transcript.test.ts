@@ -1,9 +1,8 @@
 /**
  * `test/vectors/sync-v4.json`: the messages of two sessions, one for each way to find a difference, from fixed
- * states. Another implementation that starts from the same records must send these bytes. `UPDATE_VECTORS=1` writes the
- * file anew.
+ * states. Another implementation that starts from the same records must send these bytes.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { NodeId } from '../ids.ts';
 import { decodeRecord, type VerifiedRecord } from '../state/record.ts';
@@ -42,7 +41,6 @@ describe('transcripts of anti-entropy', () => {
     transcript('version vectors', { isExplained: true }),
     transcript('descent', { isExplained: false }),
   ];
-  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   const kept = JSON.parse(readFileSync(FILE, 'utf8')) as readonly Transcript[];
 
   it.each(made.map((one) => [one.name, one] as const))('%s: says the same bytes as ever', (name, one) => {

@@ -1,5 +1,5 @@
-/** The log against RFC 6962 as written, and `test/vectors/log-v1.json`. `UPDATE_VECTORS=1` writes that anew. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/** The log against RFC 6962 as written, and `test/vectors/log-v1.json`. */
+import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { logOf, rfcPath, rfcProof, rfcRoot, testEntries } from '../../../../test/support/commit-log.ts';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
@@ -98,6 +98,5 @@ it('keeps to the vectors', () => {
     inclusions: commits.map((_, i) => log.inclusion(i, log.size)?.map(base64)),
     consistencies: commits.slice(1).map((_, i) => log.consistency(i + 1, log.size)?.map(base64)),
   };
-  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   expect(made).toEqual(JSON.parse(readFileSync(FILE, 'utf8')));
 });

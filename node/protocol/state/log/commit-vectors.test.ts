@@ -1,8 +1,8 @@
 /**
  * `test/vectors/commit-v1.json`: the first commits of an author, with each record alone and as groups in messages.
- * Another implementation can check all of them. `UPDATE_VECTORS=1` writes the file anew.
+ * Another implementation can check all of them.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { ByteReader, ByteWriter } from '../../codec.ts';
 import { readRecords, writeRecords } from '../../record-list.ts';
@@ -26,7 +26,6 @@ const ada = testIdentity(1);
 
 it('the vectors of commits are kept to', () => {
   const made = testCommits(ada, [1, 3, 16]).map(vectorOf);
-  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   const kept: readonly CommitVector[] = JSON.parse(readFileSync(FILE, 'utf8'));
   expect(made).toEqual(kept);
   for (const { records, messages } of kept) {

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import type { RecordId } from '../../ids.ts';
 import { pathOf } from '../merkle.ts';
@@ -98,8 +98,6 @@ describe('merkle trie', () => {
 
   it('keeps to the published vectors', () => {
     const vectors = goldenVectors();
-    if (process.env['UPDATE_VECTORS'] === '1')
-      writeFileSync(VECTORS, `${JSON.stringify(vectors, null, 2)}\n`);
     expect(vectors).toEqual(JSON.parse(readFileSync(VECTORS, 'utf8')));
   });
 

@@ -1,4 +1,4 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { CODE_POINT } from '../../../../test/support/code-point.ts';
 import type { RecordId } from '../../ids.ts';
@@ -197,8 +197,6 @@ describe('proof document', () => {
 
   it('keeps to the published vectors', () => {
     const vectors = goldenVectors();
-    if (process.env['UPDATE_VECTORS'] === '1')
-      writeFileSync(VECTORS, `${JSON.stringify(vectors, null, 2)}\n`);
     const published = JSON.parse(readFileSync(VECTORS, 'utf8')) as typeof vectors;
     expect(vectors).toEqual(published);
     for (const { document, state, value } of published.valid) {

@@ -1,7 +1,7 @@
 /**
- * `test/vectors/note-v1.json`: signed notes, and pairs that contradict each other. `UPDATE_VECTORS=1` writes it anew.
+ * `test/vectors/note-v1.json`: signed notes, and pairs that contradict each other.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
 import { AuthorLog } from '../log/author-log.ts';
 import { doContradict, claimOfNote, claimOfRecord } from '../log/contradiction.ts';
@@ -46,7 +46,6 @@ it('the vectors of notes are kept to', () => {
     records: [one, other].map(({ record }) => Buffer.from(record.bytes).toString('hex')),
     contradictions: pairs,
   };
-  if (process.env['UPDATE_VECTORS'] === '1') writeFileSync(FILE, `${JSON.stringify(made, null, 2)}\n`);
   expect(made).toEqual(JSON.parse(readFileSync(FILE, 'utf8')));
   expect(pairs).toEqual([
     [1, 2],
