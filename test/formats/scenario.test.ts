@@ -1,0 +1,49 @@
+/** The lab's files of 1.0 keep their meaning: the same defaults, and for one seed the same faults on the same nodes. */
+import path from 'node:path';
+import { DIALECT } from '../../chaos/lattice/dialect.ts';
+import { readOwnScenario } from '../../chaos/lattice/scenarios/index.ts';
+import type { Order } from '../../chaos/reports/results.ts';
+import { readOrder } from '../../chaos/runner/run-directory.ts';
+import { dialectOf } from '../../chaos/targets/dialect.ts';
+import { readGate } from '../../chaos/targets/scenarios.ts';
+import { readDescription } from '../../chaos/targets/target.ts';
+import { fixture, frozen } from './fixtures.ts';
+
+const OPTIONS = { seed: 7, rounds: 1, durationMs: null, supports: () => null };
+
+it('makes the schedule of 1.0 from a scenario with every verb', () => {
+  const scenario = readOwnScenario(fixture('scenario.yml'));
+  const schedule = scenario.schedule({ ...OPTIONS, layout: DIALECT.layout(5) });
+  const order = frozen<Order>('schedule.json');
+  expect(scenario).toMatchObject({ name: order.scenario, says: order.says, seed: order.seed });
+  expect(schedule).toMatchObject(order.schedule);
+});
+
+it('reads the schedule of 1.0 for a replay', () => {
+  expect(readOrder(fixture(''))).toMatchObject(frozen('schedule.json'));
+});
+
+it('reads the target of 1.0', async () => {
+  const target = await readDescription(fixture('target.yml'));
+  expect(plain(target)).toMatchObject(frozen('target.json'));
+});
+
+it('makes the gate of 1.0 from the target and its experiment', async () => {
+  const target = await readDescription(fixture('target.yml'));
+  const gate = readGate(target).map(({ scenario, nodes = null, breaks }) => ({
+    name: scenario.name,
+    breaks,
+    ...scenario.schedule({ ...OPTIONS, layout: dialectOf(target).layout(nodes) }),
+  }));
+  expect(gate).toMatchObject(frozen('experiment.json'));
+});
+
+/** As JSON, with patterns as text, and paths from the folder of the fixtures. */
+function plain(value: object): object {
+  const text = JSON.stringify(value, (_name, field: unknown) => {
+    if (field instanceof RegExp) return String(field);
+    const isPath = typeof field === 'string' && field.startsWith(fixture(''));
+    return isPath ? `./${path.relative(fixture(''), field)}` : field;
+  });
+  return JSON.parse(text) as object;
+}
