@@ -7,7 +7,7 @@ import { UsageError } from './usage-error.ts';
 export const HELP = `Usage: npm run sim -- [run] [--seed S] [options]        play one seed and print a report
        npm run sim -- swarm --seeds N [options]          play many seeds, on all cores
        npm run sim -- shrink S [options]                 find the smallest schedule that still fails like seed S
-       npm run sim -- scale [options]                    count messages and bytes of clusters of 10 to 10,000 nodes;
+       npm run sim -- scale [options]                    count messages and bytes of clusters of 30 to 10,000 nodes;
                                                          see scale --help
        npm run sim -- heal [options]                     measure the cost of a member's return; see
                                                          heal --help

@@ -6,8 +6,6 @@ export type ReportProgress = (progress: string) => void;
 export interface Part {
   /** Markdown */
   readonly text: string;
-  /** `file`: its name in docs/ */
-  readonly chart?: { readonly file: string; readonly svg: string };
   /** promises that did not hold */
   readonly failures: readonly string[];
 }

@@ -6,7 +6,6 @@ import { hash } from 'node:crypto';
 import { neighboursOf, placesOf } from '../node/protocol/contact/neighbours.ts';
 import { feedersOf } from '../node/protocol/contact/view.ts';
 import { nodeIdOf, type NodeId } from '../node/protocol/ids.ts';
-import { renderChart } from './scale-chart.ts';
 import { mean } from './scale-measure.ts';
 import { metadataBytes, vectorBytes } from './scale-formulas.ts';
 import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
@@ -24,7 +23,7 @@ export interface RingCosts {
 }
 
 export function rings(most: number, tell: ReportProgress): Part {
-  const costs = SIZES.filter((nodes) => nodes <= Math.max(most, 30)).map((nodes) => {
+  const costs = SIZES.filter((nodes) => nodes <= most).map((nodes) => {
     tell(`${nodes} nodes`);
     return { nodes, ...ringCosts(nodes), metadata: metadataBytes(nodes), vector: vectorBytes(nodes) };
   });
@@ -35,24 +34,11 @@ export function rings(most: number, tell: ReportProgress): Part {
     ['bytes per commit', 'metadata'],
     ['bytes of a version vector', 'vector'],
   ] as const;
-  const svg = renderChart({
-    title: 'What the rings cost, up to 10,000 nodes',
-    description:
-      'Both axes are logarithmic. Links, copies and bytes per commit are flat; hops grow slowly; the vector grows.',
-    xName: 'nodes',
-    yName: 'computed',
-    lines: rows.map(([name, field]) => ({
-      name,
-      isPaper: false,
-      points: costs.map((found) => ({ x: found.nodes, y: found[field] })),
-    })),
-  });
   return {
     text: table(
       ['nodes', ...costs.map(({ nodes }) => whole(nodes))],
       rows.map(([name, field]) => [name, ...costs.map((found) => one(found[field]))]),
     ),
-    chart: { file: 'scale-rings.svg', svg },
     failures: costs.flatMap(({ nodes, hops }) => (hops < Infinity ? [] : `${nodes} nodes: one is unreached`)),
   };
 }

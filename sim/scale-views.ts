@@ -3,7 +3,6 @@ import { haveEqualRoots } from './cluster.ts';
 import type { Host } from './host.ts';
 import { areUnited, CALM_AFTER_MS, msUntil, split, startLattice, writeAndWait } from './large.ts';
 import { below } from './rng.ts';
-import { renderChart } from './scale-chart.ts';
 import { difference, mean, totals } from './scale-measure.ts';
 import { one, table, whole, type Part, type ReportProgress } from './scale-part.ts';
 
@@ -81,41 +80,28 @@ export function viewCosts(nodes: number): ViewCosts {
 }
 
 export function views(most: number, tell: ReportProgress): Part {
-  const costs = SIZES.filter((nodes) => nodes <= Math.max(most, 30)).map((nodes) => {
+  const costs = SIZES.filter((nodes) => nodes <= most).map((nodes) => {
     tell(`${nodes} nodes`);
     return viewCosts(nodes);
   });
-  const rows: readonly (readonly [string, (found: ViewCosts) => number, isDrawn?: string])[] = [
-    ['P2P links of a node, at most', ({ links }) => links, 'links'],
+  const rows: readonly (readonly [string, (found: ViewCosts) => number])[] = [
+    ['P2P links of a node, at most', ({ links }) => links],
     ['members that a tick looks at, at most', ({ contacts }) => contacts],
-    ['idle: heartbeats per node and second', ({ beats }) => beats, 'heartbeats/s'],
+    ['idle: heartbeats per node and second', ({ beats }) => beats],
     ['idle: HTTP polls per node and second', ({ polls }) => polls],
-    ['a write: hops to the last node', ({ hops }) => hops, 'hops of a write'],
-    ['a write: copies per node', ({ copies }) => copies, 'copies per node'],
+    ['a write: hops to the last node', ({ hops }) => hops],
+    ['a write: copies per node', ({ copies }) => copies],
     ['`w=majority`: acknowledgements', ({ majority }) => majority.acks],
     ['`w=majority`: messages to the writer', ({ majority }) => majority.toWriter],
     ['`w=majority`: questions by the writer', ({ majority }) => majority.asks],
-    ['`w=majority`: time, ms', ({ majority }) => Math.round(majority.ms), 'w=majority, ms'],
+    ['`w=majority`: time, ms', ({ majority }) => Math.round(majority.ms)],
     ['a kill → all take it for down, s', ({ deathMs }) => (deathMs ?? NaN) / 1_000],
   ];
-  const svg = renderChart({
-    title: 'What a lattice with bounded views costs',
-    description:
-      'Both axes are logarithmic. Links, heartbeats and copies are flat; hops and w=majority grow slowly.',
-    xName: 'nodes',
-    yName: 'measured',
-    lines: rows.flatMap(([, of, name]) =>
-      name === undefined
-        ? []
-        : { name, isPaper: false, points: costs.map((found) => ({ x: found.nodes, y: of(found) })) },
-    ),
-  });
   return {
     text: table(
       ['nodes', ...costs.map(({ nodes }) => whole(nodes))],
       rows.map(([name, of]) => [name, ...costs.map((found) => one(of(found)))]),
     ),
-    chart: { file: 'scale-views.svg', svg },
     failures: costs.flatMap(({ nodes, isEverywhere, majority, deathMs }) =>
       isEverywhere && majority.acks > nodes / 2 && deathMs !== null
         ? []
@@ -129,7 +115,7 @@ const CHURN_WRITE_EVERY_MS = 10_000;
 
 /** Every minute one member is replaced by a new one. Graceful leaves alternate with kills. */
 export function churn(most: number, tell: ReportProgress, minutes = 60): Part {
-  const nodes = Math.min(Math.max(most, 30), CHURN_NODES);
+  const nodes = Math.min(most, CHURN_NODES);
   const { world, hosts, join } = startLattice(SEED, nodes, { admission: 'key' }, minutes);
   const running = (): readonly Host[] => hosts.filter(({ isUp }) => isUp);
   const anyOf = (some: readonly Host[]): Host => {
@@ -184,7 +170,7 @@ const PARTITION_NODES = 1_000;
 const SIDES = [0, 1, 2];
 
 export function partition(most: number, tell: ReportProgress): Part {
-  const nodes = Math.min(Math.max(most, 30), PARTITION_NODES);
+  const nodes = Math.min(most, PARTITION_NODES);
   const { world, hosts } = startLattice(SEED, nodes);
   const sides = SIDES.map((side) => hosts.filter(({ number }) => number % SIDES.length === side));
   world.runTo(CALM_AFTER_MS);

@@ -1,5 +1,4 @@
-/** What is measured agrees with what is on paper, and the plot shows it. */
-import { renderChart } from './scale-chart.ts';
+/** What is measured agrees with what is on paper. */
 import { measure } from './scale-measure.ts';
 import {
   beatsPerSecond,
@@ -58,21 +57,4 @@ it('knows the bytes of a vector, which grow with the members up to a limit', () 
 
 it('knows that what a commit stores does not grow with the members', () => {
   expect(metadataBytes(300) / metadataBytes(30)).toBeCloseTo(1, 1);
-});
-
-it('draws a straight line for a power law, and escapes what it is told', () => {
-  const points = [1, 10, 100].map((x) => ({ x, y: x * x }));
-  const svg = renderChart({
-    title: 'a < b',
-    description: 'd',
-    xName: 'x',
-    yName: 'y',
-    lines: [{ name: 'squares', points, isPaper: false }],
-  });
-  const [, drawn = ''] = /polyline points="([^"]+)"/.exec(svg) ?? [];
-  const at = drawn.split(' ').map((pair) => pair.split(',').map(Number));
-  const slope = (i: number): number =>
-    ((at[i + 1]?.[1] ?? 0) - (at[i]?.[1] ?? 0)) / ((at[i + 1]?.[0] ?? 1) - (at[i]?.[0] ?? 0));
-  expect(slope(0)).toBeCloseTo(slope(1), 2);
-  expect(svg).toContain('a &lt; b');
 });

@@ -1,4 +1,4 @@
-/** Shared by `npm run sim -- heal`, `liars` and `zones`: parses the options and rejects invalid ones. */
+/** Shared by the subcommands of `npm run sim`: parses the options and rejects invalid ones. */
 const USAGE = 3;
 
 export interface Subcommand<O extends { readonly help: boolean }> {

@@ -40,7 +40,7 @@ export function isCrowd(nodes: number): boolean {
   return nodes > QUICK_NODES_MAX;
 }
 
-/** Heartbeats are most of what an idle node costs. More than twenty nodes send a quarter as many (docs/SCALE.md). */
+/** Heartbeats are most of what an idle node costs. More than twenty nodes send a quarter as many. */
 export function settingsFor(nodes: number): Readonly<Record<string, string>> {
   return nodes > USUAL_HEARTBEATS_MAX
     ? { AETHEL_HEARTBEAT_INTERVAL_MS: '1000', AETHEL_SUSPICION_MS: '4000' }
