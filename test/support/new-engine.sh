@@ -20,7 +20,7 @@ if [[ $$ != 1 ]]; then
   trap clean_up EXIT
   if docker image inspect aethel/base:24 >/dev/null 2>&1; then docker save aethel/base:24 >"$directory/base.tar"; fi
   mkfifo "$directory/unshared"
-  unshare --net --mount --propagation private --pid --fork --kill-child --mount-proc bash "$0" "$directory" "$@" &
+  unshare --net --mount --propagation private --pid --fork --kill-child --mount-proc bash "$0" "$directory" "$@" <&0 &
   machine=$!
   read -r -t 30 <>"$directory/unshared"
   slirp4netns --configure --mtu 65520 --disable-host-loopback "$machine" tap0 >"$directory/slirp.log" 2>&1 &
@@ -60,6 +60,6 @@ if [[ -f $directory/base.tar ]]; then
   for name in node:24-bookworm-slim debian:bookworm-slim; do docker tag aethel/base:24 "$name"; done
   docker rmi aethel/base:24 >/dev/null
 fi
-# The shell stays process 1, to collect orphans.
-"$@" &
+# The shell stays process 1, to collect orphans. A background job would ignore Ctrl-C.
+env --default-signal "$@" <&0 &
 wait $!

@@ -1,0 +1,55 @@
+/**
+ * Follows a page as a reader would. The language of a fenced block says what to do with it:
+ *
+ *   sh       Run it. If it says "Ctrl-C", interrupt it once it has printed its text.
+ *   text     The block before it must print each of these lines. `…` stands for anything.
+ *   others   Save it, if its first line is a comment with a file name.
+ *
+ * Any other block is an error, so that no command is skipped unnoticed.
+ */
+import path from 'node:path';
+import type { Terminal } from '../support/terminal.ts';
+
+const BLOCK = /^ *```(.*)\n([^]*?)^ *```/gm;
+const FILE_NAME = /^(?:#|\/\/) ([\w./-]+\.\w+)\n/;
+
+export interface Step {
+  readonly script: string;
+  readonly expected: string[];
+}
+
+export function stepsOf(markdown: string): readonly Step[] {
+  const steps: Step[] = [];
+  for (const [block, language, body = ''] of markdown.matchAll(BLOCK)) {
+    const previous = steps.at(-1);
+    const file = FILE_NAME.exec(body)?.[1];
+    if (language === 'sh') steps.push({ script: body, expected: [] });
+    else if (language === 'text' && previous) previous.expected.push(...body.trimEnd().split('\n'));
+    else if (file === undefined) throw new Error(`neither a command, its output nor a file:\n${block}`);
+    else
+      steps.push({
+        script: `mkdir -p ${path.dirname(file)}; cat >${file} <<'EOF'\n${body}EOF`,
+        expected: [],
+      });
+  }
+  return steps;
+}
+
+/** @throws if a command fails, or does not print what the page says */
+export async function follow({ script, expected }: Step, terminal: Terminal): Promise<void> {
+  const missing = (output: string): readonly string[] =>
+    expected.filter((line) => !patternOf(line).test(output));
+  if (script.includes('Ctrl-C')) {
+    if (expected.length === 0) throw new Error(`the page does not say what this prints: ${script}`);
+    await terminal.start(script, (output) => missing(output).length === 0);
+    return terminal.interrupt();
+  }
+  const output = await terminal.run(script);
+  if (missing(output).length > 0)
+    throw new Error(`${script}did not print\n${missing(output).join('\n')}\nbut\n${output}`);
+}
+
+function patternOf(line: string): RegExp {
+  const literal = line.trim().replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&');
+  return new RegExp(literal.replaceAll(/ *… */g, '.*').replaceAll(/ +/g, '[ \\t]+'));
+}
