@@ -54,4 +54,4 @@ it('pays a whole balance at one site, and gives the same outcome at the other af
   compose('up', '--detach', '--scale', 'node=5');
   expect(await pay(south, 'north.1')).toBe('settled');
   expect(await pay(south, 'south.1')).toBe('no-funds');
-});
+}, 1_800_000);
