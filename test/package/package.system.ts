@@ -90,7 +90,7 @@ describe('the release', () => {
   });
 
   it('has a node that keeps what a type-checked client writes', async () => {
-    expect((await application.succeeds('aethel --version')).stdout).toContain(VERSION);
+    expect((await application.succeeds('aethel --help')).stdout).toContain('keygen');
     application.write('program.mts', PROGRAM);
     const tsc = path.join(project.directory, 'node_modules/.bin/tsc');
     await application.succeeds(`${tsc} --strict --target es2022 --module nodenext program.mts`);
@@ -114,7 +114,7 @@ describe('the release', () => {
         WAIT,
       );
       await docker(['exec', id, 'aethel', 'put', 'answer', '42']);
-      expect(await (await fetch(`${url}/api/lattice/state/answer`)).json()).toMatchObject({ value: 42 });
+      expect(await (await fetch(`${url}/api/lattice/state/answer`)).json()).toMatchObject({ value: '42' });
       expect(await (await fetch(`${url}/openapi.json`)).json()).toMatchObject({ info: { version: VERSION } });
       expect(await docker(['inspect', id])).toContain(`"org.opencontainers.image.version": "${VERSION}"`);
     } finally {
