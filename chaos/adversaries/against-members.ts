@@ -39,7 +39,7 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     ],
     async attack(arena) {
       const { peer_id: id } = await arena.status(await arena.joinLiar('invents-members'));
-      // Without an operator, the invented members count until the liar is revoked: SECURITY.md, "Known gaps".
+      // Without an operator, the invented members count until the liar is revoked: docs/explanation/limits.md.
       for (const node of arena.honest)
         await arena.until(
           `${node.name} counts them`,
