@@ -51,7 +51,9 @@ describe('a patch', () => {
   });
 
   it('is refused if the node stays the same', async () => {
-    await expect(copyTo(newDirectory(), { patch: adding('docs/bug.txt') })).rejects.toThrow('changes nothing');
+    await expect(copyTo(newDirectory(), { patch: adding('docs/bug.txt') })).rejects.toThrow(
+      'changes nothing',
+    );
   });
 });
 

@@ -68,10 +68,13 @@ export class Terminal {
   }
 
   async #until(script: string, log: string, isDone: () => Promise<boolean>): Promise<string> {
-    const outcome = await poll(async () => ((await isDone()) ? 'done' : this.#shell.exitCode), {
-      everyMs: 200,
-      budgetMs: COMMAND_MS_MAX,
-    });
+    const outcome = await poll(
+      async () => ((await isDone()) ? 'done' : (this.#shell.exitCode ?? this.#shell.signalCode)),
+      {
+        everyMs: 200,
+        budgetMs: COMMAND_MS_MAX,
+      },
+    );
     if (outcome === 'done') return read(log);
     const reason = outcome === null ? 'timed out' : `ended the shell with exit code ${outcome}`;
     await this.close();
