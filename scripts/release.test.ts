@@ -1,7 +1,7 @@
 /** How the command refuses and stops. test/package builds a whole release and uses it. */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { globSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { useDirectory } from '../test/support/directory.ts';
 import { ROOT } from './packing.ts';
@@ -26,10 +26,13 @@ it.each([
 );
 
 it(
-  'keeps older files, names them, and leaves them out of the checksums',
+  'overwrites no earlier release',
   () => {
-    writeFileSync(join(out, 'old.tgz'), '');
-    expect(release(['--only', 'chart']).stdout).toContain('not in SHA256SUMS: old.tgz\n');
+    expect(release(['--only', 'chart']).status).toBe(0);
+    expect(release(['--only', 'changelog'])).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('not empty'),
+    });
     expect(readFileSync(join(out, 'SHA256SUMS'), 'utf8')).toMatch(/^\w{64} {2}aethel-\S+\.tgz\n$/);
   },
   BUDGET_MS,

@@ -5,6 +5,7 @@
 import { hash } from 'node:crypto';
 import {
   copyFileSync,
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -35,7 +36,7 @@ const { only, out, draft } = new Command('npm run release --')
       'only these parts and their checksums; allows uncommitted changes',
     ).choices(PARTS.map(({ name }) => name)),
   )
-  .option('--out <directory>', 'where the files go', 'release')
+  .option('--out <directory>', 'a new or empty directory for the files', 'release')
   .option('--draft', 'allow uncommitted changes; the provenance records that')
   .addHelpText(
     'after',
@@ -56,6 +57,8 @@ try {
 }
 
 async function checkPreconditions(): Promise<void> {
+  if (existsSync(out) && readdirSync(out).length > 0)
+    throw new Error(`${out} is not empty. Remove it, or name another directory with --out.`);
   const mismatches = versionMismatches();
   if (mismatches.length > 0) throw new Error(mismatches.join('\n'));
   const changes = only === undefined ? await uncommittedChanges() : '';
@@ -94,7 +97,9 @@ async function release(): Promise<void> {
     writeFileSync(path.join(stage, SUMS), files.map((file) => `${digestOf(file)}  ${file}\n`).join(''));
     // Lets a pending signal arrive. The rest is synchronous, so Ctrl-C cannot leave half of the files.
     await setImmediate(null, { signal });
-    deliver(stage, [...files, SUMS]);
+    mkdirSync(out, { recursive: true });
+    for (const file of [...files, SUMS]) copyFileSync(path.join(stage, file), path.join(out, file));
+    console.log(`The release is in ${path.resolve(out)}.`);
   } finally {
     rmSync(stage, { recursive: true, force: true });
   }
@@ -126,13 +131,4 @@ async function provenanceOf(subject: readonly object[]): Promise<object> {
       runDetails: { builder: { id: process.env['AETHEL_BUILDER'] ?? 'urn:aethel:builder:unnamed' } },
     },
   };
-}
-
-/** Deletes nothing, because `--out` may name any directory. */
-function deliver(stage: string, files: readonly string[]): void {
-  mkdirSync(out, { recursive: true });
-  for (const file of files) copyFileSync(path.join(stage, file), path.join(out, file));
-  console.log(`Wrote ${files.length} files to ${path.resolve(out)}.`);
-  const others = readdirSync(out).filter((file) => !files.includes(file));
-  if (others.length > 0) console.log(`Not from this run, and not in ${SUMS}: ${others.join(', ')}`);
 }
