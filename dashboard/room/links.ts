@@ -2,7 +2,7 @@
  * The edges of the graph: which lungs connect each pair of nodes, and which one carries data.
  *
  * A lung connects a pair when both nodes hear each other over it. P2P carries where it connects, otherwise HTTP does
- * (docs/explanation/architecture.md, who carries a record). The evidence of the pair decides, not the mode of either node.
+ * (docs/explanation/architecture.md). The evidence of the pair decides, not the mode of either node.
  */
 import type { ClusterView, NodeView } from '../view.ts';
 

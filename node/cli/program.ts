@@ -1,6 +1,7 @@
 /** Makes the argument parser from the table of commands, and gives each command its arguments as a `Call`. */
 import { Command as Parser } from 'commander';
 import { EXIT } from '../errors.ts';
+import { VERSION } from '../version.ts';
 import type { Call, Command } from './command.ts';
 import { clientOf, TARGET_OPTIONS } from './target.ts';
 
@@ -25,6 +26,7 @@ export function parserOf(
 ): Parser {
   const top = strict(new Parser('aethel'))
     .description('A node of Aethel Lattice, and the commands to use and operate it.')
+    .version(VERSION, '--version')
     .addHelpText('after', `\n${EXIT_CODES}\n\n\`aethel <command> --help\` has details and examples.`);
   const groups = new Map<string, Parser>();
   for (const command of commands) {

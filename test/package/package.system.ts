@@ -91,6 +91,7 @@ describe('the release', () => {
 
   it('has a node that keeps what a type-checked client writes', async () => {
     expect((await application.succeeds('aethel --help')).stdout).toContain('keygen');
+    expect((await application.succeeds('aethel --version')).stdout).toBe(`${VERSION}\n`);
     application.write('program.mts', PROGRAM);
     const tsc = path.join(project.directory, 'node_modules/.bin/tsc');
     await application.succeeds(`${tsc} --strict --target es2022 --module nodenext program.mts`);

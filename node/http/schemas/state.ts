@@ -82,7 +82,7 @@ const ProofResponse = z.object({
       entries: z.array(z.object({ path: hex32, ids: z.array(hex32) })),
     })
     .describe(
-      'Hashes from the root down to the bucket where the key is, or would be. docs/reference/protocol.md tells how to ' +
+      'Hashes from the root to the bucket where the key is, or would be. docs/reference/protocol.md tells how to ' +
         'check them.',
     ),
 });
