@@ -67,9 +67,9 @@ itInFull(
   120_000,
 );
 
-itInFull(
-  'a member with a long vector heals although gossip brings more than a page during each comparison',
-  async () => {
+itInFull.each(['with', 'without'])(
+  'a member with a long vector heals %s gossip although more than a page is written during each comparison',
+  async (gossip) => {
     const world = distantWorld(1, 100);
     const [a, b, c] = startHosts(world, 1, 3);
     if (a === undefined || b === undefined || c === undefined) throw new RangeError('three hosts are needed');
@@ -90,6 +90,10 @@ itInFull(
     for (let n = 0; n < 10; n += 1) write(n);
     // Small pages stand in for a heavy load.
     import.meta.jest.replaceProperty(ANSWER_DEFAULTS, 'recordsMax', 30);
+    if (gossip === 'without') {
+      world.rule = (from, to, lung) => (lung === 'p2p' && [from, to].includes(c.number) ? 'drop' : 'pass');
+      world.isDeaf = (host) => host === c.number;
+    }
 
     expect(await heal(c, write)).toBeNull();
   },

@@ -2,21 +2,22 @@
  * Fetches what has replaced the records that a comparison missed. A transfer asks by id, so it never gets a key that is
  * overwritten within each round trip. A healing node must not serve without that key (ADR 11).
  *
- * One delta asks for what was written since the session began. Its vector omits older holes, so it can be sent.
+ * A delta asks for what was written since the session began. Its vector omits older holes, so it can be sent. A hot key
+ * could slip between two pages, so the request is repeated from the start until the rest fits into one page.
  */
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { TransferLimits } from './transfer-limits.ts';
-import { SESSION_DEFAULTS } from './options.ts';
+import { REPLACEMENT_PAGES_MAX, SESSION_DEFAULTS } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 
 /** The extra delta that ends a healing node's full comparison. */
 export class Replacements {
   readonly #had: VersionVector;
   readonly #limits: TransferLimits;
-  #wasAsked = false;
+  #pages = 0;
   isAsking = false;
-  /** they did not fit into one page. A hot key could slip between two pages, so the next session tries again */
+  /** the last reply left records out */
   hasGaps = false;
   pulled = 0;
 
@@ -27,8 +28,8 @@ export class Replacements {
   }
 
   next(replica: Replica): SyncRequest | null {
-    if (this.#wasAsked) return null;
-    this.#wasAsked = true;
+    if (this.#pages >= (this.hasGaps ? REPLACEMENT_PAGES_MAX : 1)) return null;
+    this.#pages += 1;
     this.isAsking = true;
     const vector = this.#had.withoutHoles();
     // Under load, the records that gossip has brought meanwhile would overfill the page every time.
@@ -47,7 +48,7 @@ export class Replacements {
   take(reply: SyncReply): string | null {
     this.isAsking = false;
     if (reply.type !== 'missing') return 'wrong_reply_type';
-    this.pulled = reply.records.length;
+    this.pulled += reply.records.length;
     this.hasGaps = reply.after !== null;
     return null;
   }

@@ -246,9 +246,9 @@ export class Session {
   /** The transfers of a comparison are over. */
   #conclude(replica: Replica): SyncRequest | null {
     const { hasGaps, missed } = this.transfers;
-    if (hasGaps || this.#replacements.hasGaps) return null;
+    if (hasGaps) return null;
     const question = this.start.isHealing && missed.size > 0 ? this.#replacements.next(replica) : null;
-    if (question === null) this.comparison = { serial: this.#serial, missed };
+    if (question === null && !this.#replacements.hasGaps) this.comparison = { serial: this.#serial, missed };
     return question;
   }
 
