@@ -43,9 +43,9 @@ describe.each([
 });
 
 itInFull(
-  'a restored member drops many deleted values over a slow link',
+  'a restored member drops many deleted values over a slow link that several sessions share',
   () => {
-    const { world, hosts, a, b, c, writeFor } = distant(1);
+    const { world, hosts, a, c, writeFor } = distant(1);
     const keys = Array.from({ length: 10_000 }, (_, i) => `deleted/${i}`);
     const writeAll = (value: string | null): void => {
       for (let from = 0; from < keys.length; from += 100) {
@@ -63,8 +63,6 @@ itInFull(
     writeAll(null);
     expect(a.core.state.tombstoneCount).toBe(0);
     for (const { exchanges } of hosts) exchanges.lineBytesPerMs = 125;
-    // Sessions with a second member would overload the link.
-    b.kill();
     c.kill();
     c.restore(backup);
     c.start();

@@ -260,6 +260,8 @@ export const SUBTREE_BYTES = 32 * ANSWER_DEFAULTS.idsBelowKeys;
 
 /** Any network link carries 64 KiB before an exchange times out. */
 export const LINE_MIN = 65_536;
+/** One session's part of that, if sessions with two members run both ways. */
+export const SHARED_LINE_MIN = LINE_MIN / 4;
 /** Fits a record of the usual size. A guess: no proxy is known to take less. */
 export const LOAD_MIN = 4_096;
 /** How long smaller messages are used before larger ones are tried again, in ms; it doubles up to the maximum. */

@@ -78,6 +78,22 @@ describe('the load of a message', () => {
     loads.passed({ bytes: 0, records: 0 }, 60_000, 100);
     expect(loads.pull).toBe(131_072);
   });
+
+  it('stays smaller for a minute if even that times out while short messages pass', () => {
+    const loads = new AdaptivePageSize();
+    const [short, page] = [
+      { bytes: 0, records: 0 },
+      { bytes: 65_536, records: 200 },
+    ];
+    for (let n = 0; n < 10; n += 1) loads.failed(page, null, n);
+    expect(loads.pull).toBe(65_536);
+    loads.passed(short, 0, 100);
+    loads.failed(page, null, 200);
+    loads.passed(page, page.bytes, 59_000);
+    expect([loads.pull, loads.push]).toEqual([16_384, 16_384]);
+    loads.passed(page, page.bytes, 61_000);
+    expect([loads.pull, loads.push]).toEqual([32_768, 32_768]);
+  });
 });
 
 /** One member and endless records for it, a message every 100 ms. */

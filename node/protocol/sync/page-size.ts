@@ -5,12 +5,21 @@
  *   refused for its size (413)     send half as much; hold that for a minute, twice as long each time
  *   cut off                        a quarter, both ways; hold it if something had passed since the last failure
  *   no answer in time              a quarter, both ways, but no less than any link carries within an exchange
+ *   the same at that size          a quarter again, and hold it, if smaller messages pass: sessions share a slow link
  *   nearly full message passed     twice as much, unless a size is held
  *
  * A single record that does not get through is left out while the size is held, so that the others still do.
  * A cut is never blamed on records that fit the smallest message: leaving those out would leave out nearly all.
  */
-import { HOLD_MAX_MS, HOLD_MIN_MS, LINE_MIN, LOAD_MIN, SINGLE_CUTS, SINGLE_CUTS_MS } from './options.ts';
+import {
+  HOLD_MAX_MS,
+  HOLD_MIN_MS,
+  LINE_MIN,
+  LOAD_MIN,
+  SHARED_LINE_MIN,
+  SINGLE_CUTS,
+  SINGLE_CUTS_MS,
+} from './options.ts';
 import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 
 /** What was sent in one message: bytes of records, and how many. */
@@ -78,9 +87,11 @@ export class AdaptivePageSize {
 
   /** @returns what to report to the operator, once; null: nothing new */
   failed(sent: Load, doubt: SizeFailure, now: number): Limited | null {
-    const isHeld = doubt === 'refused' || (doubt === 'cut' && this.#hasPassed);
+    const isCongested =
+      doubt === null && this.#hasPassed && this.#pull <= LINE_MIN && sent.bytes > SHARED_LINE_MIN;
+    const isHeld = isCongested || doubt === 'refused' || (doubt === 'cut' && this.#hasPassed);
     this.#hasPassed = false;
-    const least = doubt === null ? LINE_MIN : LOAD_MIN;
+    const least = isCongested ? SHARED_LINE_MIN : doubt === null ? LINE_MIN : LOAD_MIN;
     if (doubt !== 'refused') this.#pull = Math.min(this.#pull, Math.max(least, this.#pull / 4));
     const share = doubt === 'refused' ? 2 : 4;
     if (sent.bytes > least)

@@ -12,7 +12,7 @@ import type { Replica } from '../state/replica.ts';
 import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
 import { takeRecords } from './answer.ts';
 import { NO_TRANSFER_LIMITS, type TransferLimits } from './transfer-limits.ts';
-import { LINE_MIN, type TransferOptions } from './options.ts';
+import { SHARED_LINE_MIN, type TransferOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { needsSpace, PushRejections } from './push-rejections.ts';
 
@@ -120,7 +120,7 @@ export class Transfers {
     const pull = Math.min(this.#limits.pull, this.#first.pull);
     if (pull >= NO_TRANSFER_LIMITS.pull) return Infinity;
     const { answered, bytes } = this.#last;
-    const likely = pull < LINE_MIN ? 0 : answered * Math.min(2, pull / bytes);
+    const likely = pull < SHARED_LINE_MIN ? 0 : answered * Math.min(2, pull / bytes);
     return Math.floor(Math.max(1, pull / RECORD_LIMITS.valueBytesMax, likely));
   }
 
