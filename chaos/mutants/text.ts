@@ -42,7 +42,7 @@ export function renderHunt({ outcomes, untried, directory }: Hunt): string {
         failed.join(', '),
       ]),
     ),
-    `report: ${directory}`,
+    `reports in ${directory}`,
     `mutation score: ${caught} of ${mutants.length} caught${untried > 0 ? `; interrupted, ${untried} not tried` : ''}`,
   ];
   return `${lines.join('\n')}\n`;

@@ -62,7 +62,7 @@ function renderResult({ results: result, proofs, directory }: Run): string {
     result.cleanUp.leftovers.length === 0
       ? `clean-up: ${result.cleanUp.removed} removed, nothing left`
       : `clean-up: LEFT BEHIND ${result.cleanUp.leftovers.join(', ')}`,
-    `report: ${directory}`,
+    `reports in ${directory}`,
     `verdict: ${result.verdict.toUpperCase()}`,
     ...result.reasons.map((reason) => prefixed('  ', reason)),
   ];
@@ -118,7 +118,7 @@ export function renderGate(gate: Gate): string {
       ...table(texts(head), rows.map(texts)),
     ]),
     english(totalOf(gate)),
-    `report: ${gate.directory}`,
+    `reports in ${gate.directory}`,
     `verdict: ${verdictLineOf(gate)}`,
   ];
   return `${lines.join('\n')}\n`;

@@ -66,6 +66,11 @@ describe('the verdict', () => {
     expect(found.reasons.length > 0).toBe(verdict !== 'pass' && verdict !== 'interrupted');
   });
 
+  it('names the broken claims of an interrupted run', () => {
+    const { reasons } = verdictOf({ ...good, checks: broken, interrupted: true });
+    expect(JSON.stringify(reasons)).toContain('nothing is lost');
+  });
+
   it('is green in one case only', () => {
     expect(Object.entries(EXIT_CODES).filter(([, code]) => code === 0)).toEqual([['pass', 0]]);
   });

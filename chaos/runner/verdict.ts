@@ -31,10 +31,10 @@ export function verdictOf(findings: Findings): {
   const of = (kind: TroubleKind): readonly Localized[] =>
     troubles.filter((one) => one.kind === kind).map(({ said }) => said);
   const left = leftovers.map((what) => say('reason.left-behind', { what }));
-  if (interrupted) return { verdict: 'interrupted', reasons: left };
+  const broken = checks.filter(({ verdict }) => verdict === 'fail').flatMap(reasonsOfCheck);
+  if (interrupted) return { verdict: 'interrupted', reasons: [...left, ...broken] };
 
   const errors = [...of('harness'), ...left];
-  const broken = checks.filter(({ verdict }) => verdict === 'fail').flatMap(reasonsOfCheck);
   const unproven = [
     ...of('inconclusive'),
     ...checks.filter(({ verdict }) => verdict === 'unknown').flatMap(reasonsOfCheck),

@@ -259,7 +259,7 @@ function wordFact(fact: LogFact, figures: Figures): string {
     }
     case 'recovered':
       return fact.after === 'fault'
-        ? `Writes reach every running node ${figures.duration(fact.tookMs)} after the fault`
+        ? `Writes reach every running node ${figures.duration(fact.tookMs)} after the fault began`
         : `All nodes are up to date ${figures.duration(fact.tookMs)} after healing`;
     case 'reconciled':
       return `${nodesOf(fact.nodes)} received ${figures.count(fact.records)} missing records`;

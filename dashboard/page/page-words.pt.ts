@@ -269,7 +269,7 @@ function wordFact(fact: LogFact, figures: Figures): string {
     }
     case 'recovered':
       return fact.after === 'fault'
-        ? `As escritas chegam a todos os nós ativos ${figures.duration(fact.tookMs)} após a falha`
+        ? `As escritas chegam a todos os nós ativos ${figures.duration(fact.tookMs)} após o início da falha`
         : `Todos os nós estão atualizados ${figures.duration(fact.tookMs)} após o fim da falha`;
     case 'reconciled':
       return `${nodesDo(fact.nodes, 'recebeu', 'receberam')} ${figures.count(fact.records)} registros que faltavam`;
