@@ -9,7 +9,7 @@ it('saves files, keeps variables, and interrupts a server', async () => {
   const page = [
     block('yaml', '# a/b.yml\nanswer:   (42) $x'),
     block('sh', 'file=a/b.yml'),
-    block('sh', 'tail -f $file # until Ctrl-C'),
+    block('sh', `sh -c 'trap "exit 130" INT; tail -f a/b.yml' # until Ctrl-C`),
     block('text', 'answer: (…) $x'),
     block('sh', 'test -f $file'),
   ];

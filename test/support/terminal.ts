@@ -30,13 +30,14 @@ export class Terminal {
 
   /** @returns stdout and stderr. @throws if a command fails, which also ends the shell */
   async run(script: string): Promise<string> {
-    const log = this.#type(script, (source) => source);
+    const log = this.#type(script, (file) => `source ${file}`);
     return this.#until(script, log, async () => this.#succeeded === this.#typed);
   }
 
   /** Starts a command that runs until Ctrl-C. @returns its output, once `isReady`. @throws if it ends before */
   async start(script: string, isReady: (output: string) => boolean): Promise<string> {
-    const log = this.#type(script, (source) => `set -m; ${source} & job=$!; set +m`);
+    // With `source`, bash would turn the exit code of an interrupted command into 1.
+    const log = this.#type(script, (file) => `set -m; bash -euo pipefail ${file} & job=$!; set +m`);
     return this.#until(script, log, async () => {
       const isRunning = await this.run('kill -0 $job').then(
         () => true,
@@ -58,12 +59,12 @@ export class Terminal {
   }
 
   /** @returns the file that gets the output */
-  #type(script: string, lineOf: (source: string) => string): string {
+  #type(script: string, lineOf: (redirectedFile: string) => string): string {
     this.#typed += 1;
     const file = path.join(this.#directory, String(this.#typed));
     writeFileSync(file, script);
     writeFileSync(`${file}.log`, '');
-    this.#shell.stdin.write(`${lineOf(`source '${file}' </dev/null >>'${file}.log' 2>&1`)}\necho\n`);
+    this.#shell.stdin.write(`${lineOf(`'${file}' </dev/null >>'${file}.log' 2>&1`)}\necho\n`);
     return `${file}.log`;
   }
 
