@@ -290,6 +290,22 @@ export const MUTANTS: readonly Mutant[] = [
     scenario: 'halves',
     caughtBy: 'availability',
   },
+  {
+    name: 'holds writes back until it reaches a majority',
+    promise: null,
+    edits: [
+      {
+        point: 'acknowledge-write',
+        code: (it) => `
+          (this.held ??= []).push(...writes);
+          if (this.#roster.refusal(needOf('majority', this.#roster.count)) !== null) return;
+          writes = this.held.splice(0);
+          ${it}`,
+      },
+    ],
+    scenario: 'halves',
+    caughtBy: 'availability',
+  },
   // One for each kind of operation.
   {
     name: 'ignores w=',
