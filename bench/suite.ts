@@ -1,5 +1,5 @@
 /** What a suite is: a command that measures, and returns the rows of a table. A row may carry a threshold. */
-import { InvalidArgumentError, Option } from 'commander';
+import { Option } from 'commander';
 import type { Sandbox } from './sandbox.ts';
 
 export interface Suite<Options> {
@@ -36,19 +36,6 @@ export function isMet({ value, reference, threshold }: Row): boolean {
   if (threshold === undefined) return true;
   const measured = reference?.ratio ?? value;
   return 'atLeast' in threshold ? measured >= threshold.atLeast : measured <= threshold.atMost;
-}
-
-/** An option that takes a whole number from `min` to `max`. */
-export function integerOption(
-  flags: string,
-  description: string,
-  { min, max, byDefault }: { readonly min: number; readonly max: number; readonly byDefault: number },
-): Option {
-  return new Option(flags, description).default(byDefault).argParser((text) => {
-    const value = Number(text);
-    if (Number.isInteger(value) && value >= min && value <= max) return value;
-    throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
-  });
 }
 
 /** `--only`, which selects some of a suite's measures. Its value is all of them by default. */

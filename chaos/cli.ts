@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
 import { UsageError } from '../sim/usage-error.ts';
+import { whole } from '../sim/whole-number.ts';
 import type { Command, PackCommand, Choices } from './command-options.ts';
 import { KINDS } from './explore/draw.ts';
 import type { KindName } from './explore/draw.ts';
@@ -416,13 +417,6 @@ function appended(text: string, earlier: readonly string[] = []): readonly strin
 
 function refuse(why: string): never {
   throw new UsageError(why);
-}
-
-function whole(flags: string, says: string, min: number, max: number): Option {
-  return new Option(flags, `${says} (${min} to ${max})`).argParser((text) => {
-    if (/^\d+$/.test(text) && Number(text) >= min && Number(text) <= max) return Number(text);
-    throw new InvalidArgumentError(`It must be a whole number from ${min} to ${max}.`);
-  });
 }
 
 function durationOf(text: string): number {

@@ -1,47 +1,36 @@
-import { HELP, parseCommand } from './cli.ts';
+import { flagsOf, parseCommand, wishesOf } from './cli.ts';
 
 describe('the command line', () => {
-  it('runs seed 1 when nothing is asked for', () => {
-    expect(parseCommand([])).toMatchObject({ do: 'run', seed: 1, schedule: null, again: '' });
+  it.each([
+    [[], { do: 'run', seed: 1 }],
+    [['--schedule', 'a.json'], { do: 'run', schedule: 'a.json' }],
+    [['swarm', '--from', '5', '--jobs', '2'], { do: 'swarm', seeds: 1_000, from: 5, jobs: 2 }],
+    [['shrink', '42', '--nodes', '6'], { do: 'shrink', seed: 42, nodes: 6 }],
+    [['shrink', '--schedule', 'a.json'], { do: 'shrink', schedule: 'a.json' }],
+    [['liars'], { do: 'liars', from: 1, seeds: 200 }],
+    [['scale', '--only', 'rings'], { do: 'scale', only: ['rings'] }],
+    [['--help'], { do: 'help', text: expect.stringContaining('liars') }],
+    [['swarm', '-h'], { do: 'help', text: expect.stringContaining('--jobs') }],
+  ])('parses %j', (args, command) => {
+    expect(parseCommand(args)).toMatchObject(command);
   });
 
-  it('parses each command with its options', () => {
-    expect(parseCommand(['--seed', '7', '--nodes', '2000', '--minutes', '5'])).toMatchObject({
+  it('passes every option on to the schedule and to the replay command', () => {
+    const drawing = { nodes: 20, seconds: 30, writes: 4, beat: 100, wire: true, fullMeshMax: 16 } as const;
+    expect(parseCommand(`--seed 7${flagsOf(drawing)}`.split(' '))).toEqual({
       do: 'run',
       seed: 7,
-      wishes: { nodes: 2_000, faultsMs: 300_000 },
-      again: ' --nodes 2000 --seconds 300',
+      ...drawing,
     });
-    expect(parseCommand(['swarm', '--seeds', '10000', '--from', '5', '--jobs', '2'])).toMatchObject({
-      do: 'swarm',
-      seeds: 10_000,
-      from: 5,
-      jobs: 2,
+    expect(flagsOf({})).toBe('');
+    expect(wishesOf(drawing)).toEqual({
+      nodes: 20,
+      faultsMs: 30_000,
+      writesPerSecond: 4,
+      beatMs: 100,
+      wire: true,
+      fullMeshMax: 16,
     });
-    expect(parseCommand(['shrink', '42', '--nodes', '6'])).toMatchObject({
-      do: 'shrink',
-      seed: 42,
-      wishes: { nodes: 6 },
-    });
-    for (const args of [['--help'], ['swarm', '--help'], ['help'], ['shrink', '-h']])
-      expect(parseCommand(args)).toEqual({ do: 'help' });
-  });
-
-  it('names every option in its help', () => {
-    for (const option of [
-      'seed',
-      'nodes',
-      'seconds',
-      'minutes',
-      'writes',
-      'beat',
-      'wire',
-      'schedule',
-      'save',
-      'print',
-      'json',
-    ])
-      expect(HELP).toContain(`--${option}`);
   });
 
   it.each([
@@ -50,8 +39,7 @@ describe('the command line', () => {
     [['--seed', '']],
     [['--nodes', '1']],
     [['--nodes', '99999']],
-    [['--minutes', '0']],
-    [['--minutes', '1', '--seconds', '60']],
+    [['scale', '--only', 'nothing']],
     [['--sede', '1']],
     [['--seed']],
     [['dance']],

@@ -32,12 +32,8 @@ export interface HealTrial {
 }
 
 export interface HealFindings {
-  readonly trial: HealTrial;
-  /** records that a node received for each that it lacked: the worst returning node, and the average of the others */
-  readonly received: { readonly returning: number; readonly others: number };
-  /** all bytes of gossip and anti-entropy for each byte of a record that was lacked */
-  readonly bytes: number;
-  readonly sessions: number;
+  /** records that the worst returning node received for each that it lacked */
+  readonly received: number;
   /** ms from the heal until every node has all that was written before it; null: not within the time limit */
   readonly tookMs: number | null;
 }
@@ -50,7 +46,7 @@ const AFTERMATH_MS = 3_000;
 const POLL_MS = 5;
 /** Records in one write. */
 const PER_WRITE = 20;
-export const VALUE_BYTES = 100;
+const VALUE_BYTES = 100;
 /** Keys written after the heal. */
 const FRESH = 'fresh/';
 
@@ -85,8 +81,6 @@ export function measureHeal(trial: HealTrial): HealFindings {
   const healedAt = world.now;
   const total = each * nodes * PER_WRITE;
   counter.begin(hosts);
-  const before = carried(world);
-  const sessions = sessionsOf(hosts);
   let frozen: Host | undefined;
   if (freezesDonor)
     counter.onAsked = (peer) => {
@@ -109,18 +103,9 @@ export function measureHeal(trial: HealTrial): HealFindings {
   const tookMs = isHealed ? world.now - healedAt : null;
   world.runTo(world.now + AFTERMATH_MS);
   isOver = true;
-  const { lacked, received, lackedBytes } = counter;
+  const { lacked, received } = counter;
   const ratios = received.map((count, number) => count / (lacked[number] ?? 0));
-  return {
-    trial,
-    received: {
-      returning: Math.max(...ratios.slice(0, returning)),
-      others: sum(received.slice(returning)) / sum(lacked.slice(returning)),
-    },
-    bytes: (carried(world) - before) / lackedBytes,
-    sessions: sessionsOf(hosts) - sessions,
-    tookMs,
-  };
+  return { received: Math.max(...ratios.slice(0, returning)), tookMs };
 }
 
 function write(host: Host, key: string, count: number, valueBytes: number): void {
@@ -134,7 +119,6 @@ export class Counter implements HostWatch {
   readonly received: number[];
   /** by host: records that were new to it */
   readonly lacked: number[];
-  lackedBytes = 0;
   /** called when the first host starts a session with this member */
   onAsked: (peer: string) => void = () => {};
   /** records that were written before the heal */
@@ -162,10 +146,9 @@ export class Counter implements HostWatch {
 
   durable({ number, id }: Host, put: readonly VerifiedRecord[]): void {
     if (!this.#isOn) return;
-    for (const { dot, key, bytes } of put) {
+    for (const { dot, key } of put) {
       if (dot.author === id) continue;
       this.lacked[number] = (this.lacked[number] ?? 0) + 1;
-      this.lackedBytes += bytes.length;
       if (!key.startsWith(FRESH)) this.#old[number] = (this.#old[number] ?? 0) + 1;
     }
   }
@@ -178,16 +161,4 @@ export class Counter implements HostWatch {
 function recordsIn(input: Input): number {
   if (input.type === 'gossip' || input.type === 'arriving') return input.records.length;
   return input.type === 'asked' || input.type === 'answered' ? recordsOf(input.message).length : 0;
-}
-
-function carried({ traffic: { counts } }: World): number {
-  return counts.batch.bytes + counts.ask.bytes + counts.answer.bytes;
-}
-
-function sessionsOf(hosts: readonly Host[]): number {
-  return sum(hosts.map(({ counters }) => counters.sessions));
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -21,21 +21,21 @@ describe('a member that comes back', () => {
     ['and asks one that freezes, over HTTP only', { freezesDonor: true, isHttpOnly: true }, 1_300],
   ])('gets each record that it missed about once %s, and soon', (_how, trial, limitMs) => {
     const { received, tookMs } = measureHeal({ ...TRIAL, ...trial });
-    expect(received.returning).toBeLessThan(1.3);
+    expect(received).toBeLessThan(1.3);
     expect(tookMs).toBeLessThan(limitMs);
   });
 
   it('gets values of 60 KB about once over a line of 12 MB/s', () => {
     const large = { nodes: 4, missed: 900, valueBytes: 60_000, lineBytesPerMs: 12_000 };
     const { received, tookMs } = measureHeal({ ...TRIAL, ...large });
-    expect(received.returning).toBeLessThan(1.3);
+    expect(received).toBeLessThan(1.3);
     // The line needs 4.5 s for them.
     expect(tookMs).toBeLessThan(6_500);
   });
 
   it('is not alone: two come back together, and each gets what it missed about once', () => {
     const { received, tookMs } = measureHeal({ ...TRIAL, returning: 2 });
-    expect(received.returning).toBeLessThan(1.3);
+    expect(received).toBeLessThan(1.3);
     expect(tookMs).toBeLessThan(500);
   });
 });

@@ -3,34 +3,16 @@
  * two among seven. In most seeds the liars lie in every message. In every fifth seed they repeat one lie from
  * lies/table.ts.
  */
-import { parseArgs } from 'node:util';
 import { LIE_NAMES } from './lies/table.ts';
 import { playTrial, type LiarsTrial } from './liars-trial.ts';
-import { subcommand, wholeNumber } from './subcommand.ts';
+import type { SimVerdict } from './run.ts';
 
-const HELP = `Usage: npm run sim -- liars [options]
-
-Clients write, overwrite and delete on honest members, while others lie in every way. Nothing that an honest
-member acknowledged may be lost or come back, and the honest members must converge and take writes. In virtual time.
-
-  --seeds N     default 200
-  --from S      first seed, default 1
-  --help
-
-Exit: 0 all promises were kept, 2 one was broken, 3 bad arguments.`;
-
-const BROKEN = 2;
-const SEEDS_MAX = 999_999_999;
 const TOLD_PER_SEED = 3;
 /** About a minute. */
 const PROGRESS_EVERY = 100;
 
-/** @returns the exit code */
-export function liars(args: readonly string[]): number {
-  return subcommand({ name: 'liars', help: HELP, parse: () => parse(args), run: playSeeds });
-}
-
-function playSeeds(options: Options): number {
+/** Plays `seeds` seeds, and prints those that fail. */
+export function liars(options: { readonly from: number; readonly seeds: number }): SimVerdict {
   const startedAt = performance.now();
   let failed = 0;
   for (let seed = options.from; seed < options.from + options.seeds; seed += 1) {
@@ -48,33 +30,11 @@ function playSeeds(options: Options): number {
   }
   const tookS = (performance.now() - startedAt) / 1_000;
   console.log(`${options.seeds - failed} passed, ${failed} failed; ${tookS.toFixed(1)} s`);
-  return failed > 0 ? BROKEN : 0;
+  return failed > 0 ? 'safety' : 'pass';
 }
 
 /** Seeds 10 and 15 have the same lie, so each lie meets both kinds of cluster. */
 function trialOf(seed: number): LiarsTrial {
   const lie = (seed % 5 === 0 && LIE_NAMES[Math.floor(seed / 10) % LIE_NAMES.length]) || 'anything';
   return seed % 2 === 1 ? { seed, nodes: 5, liars: 1, lie } : { seed, nodes: 7, liars: 2, lie };
-}
-
-interface Options {
-  readonly seeds: number;
-  readonly from: number;
-  readonly help: boolean;
-}
-
-function parse(args: readonly string[]): Options {
-  const { values } = parseArgs({
-    args: [...args],
-    options: {
-      seeds: { type: 'string', default: '200' },
-      from: { type: 'string', default: '1' },
-      help: { type: 'boolean', default: false },
-    },
-  });
-  return {
-    seeds: wholeNumber('--seeds', values.seeds, 1, SEEDS_MAX),
-    from: wholeNumber('--from', values.from, 1, SEEDS_MAX),
-    help: values.help,
-  };
 }

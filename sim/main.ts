@@ -2,13 +2,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { HELP, parseCommand, type Command } from './cli.ts';
+import { flagsOf, parseCommand, wishesOf, type Command } from './cli.ts';
 import { draw } from './draw.ts';
 import { run, type RunReport, type SimVerdict } from './run.ts';
 import { describeStep, type Schedule } from './schedule.ts';
-import { heal } from './heal.ts';
 import { liars } from './liars.ts';
-import { zones } from './zones.ts';
 import { readSchedule, writeSchedule } from './schedule-file.ts';
 import { scale } from './scale.ts';
 import { shrink } from './shrink.ts';
@@ -20,16 +18,11 @@ const INTERRUPTED = 130;
 const PROGRESS_EVERY_MS = 5_000;
 
 async function main(): Promise<number> {
-  const [name, ...rest] = process.argv.slice(2);
-  if (name === 'scale') return scale(rest);
-  if (name === 'heal') return heal(rest);
-  if (name === 'liars') return liars(rest);
-  if (name === 'zones') return zones(rest);
   const command = parseCommand(process.argv.slice(2));
   if (typeof command === 'string') return usage(command);
   switch (command.do) {
     case 'help':
-      console.log(HELP);
+      process.stdout.write(command.text);
       return 0;
     case 'run':
       return runOne(command);
@@ -37,6 +30,10 @@ async function main(): Promise<number> {
       return shrinkOne(command);
     case 'swarm':
       return runMany(command);
+    case 'liars':
+      return EXIT[liars(command)];
+    case 'scale':
+      return EXIT[scale(command)];
   }
 }
 
@@ -46,7 +43,7 @@ const TOLD_FROM_NODES = 100;
 function runOne(command: Command & { readonly do: 'run' }): number {
   const schedule = scheduleOf(command);
   if (typeof schedule === 'string') return usage(schedule);
-  if (command.save !== null && !save(command.save, schedule)) return USAGE;
+  if (command.save !== undefined && !save(command.save, schedule)) return USAGE;
   if (command.print) printSchedule(schedule);
   const { nodes, faultsMs } = schedule.options;
   const seconds = (ms: number): number => Math.round(ms / 1_000);
@@ -57,12 +54,14 @@ function runOne(command: Command & { readonly do: 'run' }): number {
   else printReport(report, schedule);
   if (report.verdict !== 'pass' && !command.json) {
     const what =
-      command.schedule === null
-        ? `--seed ${schedule.seed}${command.again}`
+      command.schedule === undefined
+        ? `--seed ${schedule.seed}${flagsOf(command)}`
         : `--schedule ${command.schedule}`;
     console.log(`  replay: npm run sim -- ${what}`);
     const which =
-      command.schedule === null ? `${schedule.seed}${command.again}` : `--schedule ${command.schedule}`;
+      command.schedule === undefined
+        ? `${schedule.seed}${flagsOf(command)}`
+        : `--schedule ${command.schedule}`;
     console.log(`  shrink: npm run sim -- shrink ${which}`);
   }
   return EXIT[report.verdict];
@@ -72,7 +71,7 @@ function shrinkOne(command: Command & { readonly do: 'shrink' }): number {
   const schedule = scheduleOf(command);
   if (typeof schedule === 'string') return usage(schedule);
   let saidAt = performance.now();
-  const shrunk = shrink(schedule, run, command, (smallest, runs) => {
+  const shrunk = shrink(schedule, run, { runsMax: command.runs }, (smallest, runs) => {
     if (performance.now() - saidAt < PROGRESS_EVERY_MS) return;
     saidAt = performance.now();
     console.log(`${runs} runs, ${smallest.steps.length} steps and ${smallest.options.nodes} nodes left`);
@@ -106,18 +105,21 @@ async function runMany(command: Command & { readonly do: 'swarm' }): Promise<num
     tookS,
     results,
     failed: failures,
-  } = await swarm(command, (result, done) => {
-    ran = done;
-    if (result.verdict !== 'pass') {
-      failed += 1;
-      printFailure(result, command.again);
-    }
-    const now = performance.now();
-    if (now - saidAt < PROGRESS_EVERY_MS) return;
-    saidAt = now;
-    const perMinute = Math.round((done * 60_000) / (now - startedAt));
-    console.log(`${done}/${command.seeds} seeds, ${failed} failed, ${perMinute} seeds/min`);
-  });
+  } = await swarm(
+    { ...command, wishes: wishesOf(command), failuresMax: command.failures },
+    (result, done) => {
+      ran = done;
+      if (result.verdict !== 'pass') {
+        failed += 1;
+        printFailure(result, flagsOf(command));
+      }
+      const now = performance.now();
+      if (now - saidAt < PROGRESS_EVERY_MS) return;
+      saidAt = now;
+      const perMinute = Math.round((done * 60_000) / (now - startedAt));
+      console.log(`${done}/${command.seeds} seeds, ${failed} failed, ${perMinute} seeds/min`);
+    },
+  );
   const { user, system } = process.cpuUsage();
   const cpuS = (user + system) / 1e6;
   const passed = results.length - failures.length;
@@ -131,7 +133,7 @@ async function runMany(command: Command & { readonly do: 'swarm' }): Promise<num
 }
 
 function scheduleOf(command: Command & { readonly do: 'run' | 'shrink' }): Schedule | string {
-  if (command.schedule === null) return draw(command.seed, command.wishes);
+  if (command.schedule === undefined) return draw(command.seed, wishesOf(command));
   let text: string;
   try {
     text = readFileSync(command.schedule, 'utf8');

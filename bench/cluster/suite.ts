@@ -2,8 +2,9 @@
  * What a replicated write costs: five nodes of ours beside five members of etcd, on this machine and by turns.
  * README.md says how it measures, and what an acknowledged write means for each.
  */
+import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
-import { integerOption, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
+import { onlyOption, type Context, type Row, type Suite } from '../suite.ts';
 import { startAethel } from './aethel.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
 import { idle, oneClient, oneNode, outage, overwrite, readable, spread, warmUp } from './measures.ts';
@@ -24,11 +25,7 @@ export const cluster: Suite<Options> = {
   name: 'cluster',
   description: 'what a replicated write costs: five nodes beside five members of etcd',
   options: [
-    integerOption('--rounds <n>', 'turns of each cluster; the median counts', {
-      min: 1,
-      max: 100,
-      byDefault: 2,
-    }),
+    whole('--rounds <n>', 'turns of each cluster; the median counts', 1, 100).default(2),
     onlyOption(MEASURES),
   ],
   run,

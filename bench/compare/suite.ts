@@ -3,6 +3,7 @@
  * builds get the same load from this checkout's code, by turns, so the ratios hold on any machine.
  */
 import { Option } from 'commander';
+import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { startAethel } from '../cluster/aethel.ts';
 import { idle, oneNode, spread, warmUp } from '../cluster/measures.ts';
@@ -12,7 +13,7 @@ import { problemsOf, timesOf } from '../failover/report.ts';
 import { runRound, type Round } from '../failover/round.ts';
 import { labOptionsOf, type Build } from '../nodes.ts';
 import { withSandbox } from '../sandbox.ts';
-import { integerOption, median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
+import { median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
 import { prepareCheckout } from './checkout.ts';
 import { byTurns, describePair, rowsOf, type Compared, type Pair } from './pairs.ts';
 
@@ -51,17 +52,9 @@ export const compare: Suite<Options> = {
       '--against <checkout>',
       'a git revision, or a directory in which npm ci has run',
     ).makeOptionMandatory(),
-    integerOption('--pairs <n>', 'turns of each build; the median ratio counts', {
-      min: 1,
-      max: 100,
-      byDefault: 5,
-    }),
-    integerOption('--seconds <n>', 'length of a load; warm-up and idle time grow with it', {
-      min: 1,
-      max: 10,
-      byDefault: 2,
-    }),
-    integerOption('--rounds <n>', 'failovers in one turn', { min: 1, max: 100, byDefault: 10 }),
+    whole('--pairs <n>', 'turns of each build; the median ratio counts', 1, 100).default(5),
+    whole('--seconds <n>', 'length of a load; warm-up and idle time grow with it', 1, 10).default(2),
+    whole('--rounds <n>', 'failovers in one turn', 1, 100).default(10),
     onlyOption(MEASURES),
   ],
   run,

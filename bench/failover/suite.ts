@@ -9,9 +9,10 @@ import { spawnBusy } from '../../chaos/backends/processes/busy.ts';
 import { quantile } from '../../chaos/checkers/quantile.ts';
 import type { Backend, StartReport } from '../../chaos/kernel/cluster.ts';
 import { BUDGETS_MS } from '../../chaos/lattice/budgets.ts';
+import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { labOptionsOf } from '../nodes.ts';
-import { integerOption, type Context, type Row, type Suite } from '../suite.ts';
+import type { Context, Row, Suite } from '../suite.ts';
 import { FAULTS, type FaultName } from './faults.ts';
 import { withObservedCluster, type ObservedCluster } from './observed-cluster.ts';
 import { problemsOf, renderRounds, timesOf } from './report.ts';
@@ -39,12 +40,8 @@ export const failover: Suite<Options> = {
     new Option('--cluster <backend>', 'processes need no Docker')
       .choices(['containers', 'processes'])
       .default('containers'),
-    integerOption('--rounds <n>', 'rounds of each fault', { min: 1, max: 1_000, byDefault: 20 }),
-    integerOption('--saturated-seconds <n>', 'how long the cores are kept busy', {
-      min: 1,
-      max: 600,
-      byDefault: 60,
-    }),
+    whole('--rounds <n>', 'rounds of each fault', 1, 1_000).default(20),
+    whole('--saturated-seconds <n>', 'how long the cores are kept busy', 1, 600).default(60),
   ],
   run,
 };

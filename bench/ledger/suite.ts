@@ -5,13 +5,14 @@
 import { isLinkedWithAll } from '../../chaos/backends/linked.ts';
 import { startProcessCluster } from '../../chaos/backends/processes/cluster.ts';
 import { UsageError } from '../../sim/usage-error.ts';
+import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { SERVERS } from '../cluster/contender.ts';
 import { etcdVersion, startEtcd } from '../cluster/etcd.ts';
 import { clientOf, labOptionsOf, newRunId, startNodes, urlOf, type Build } from '../nodes.ts';
 import { peakResidentBytesOf, residentBytesOf } from '../proc.ts';
 import { withSandbox, type Sandbox } from '../sandbox.ts';
-import { integerOption, median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
+import { median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
 import { Payers, sideOf, SIDES, until, type Bank, type Figures, type Side } from './bank.ts';
 import { EtcdLinks } from './etcd-links.ts';
 import { openEtcdBank } from './etcd.ts';
@@ -32,13 +33,9 @@ export const ledger: Suite<Options> = {
   name: 'ledger',
   description: 'settled transfers beside transactions on etcd, connected and in a partition',
   options: [
-    integerOption('--rounds <n>', 'turns of each system; the median counts', {
-      min: 1,
-      max: 100,
-      byDefault: 3,
-    }),
-    integerOption('--seconds <n>', 'of one turn', { min: 1, max: 600, byDefault: 4 }),
-    integerOption('--transfers <n>', 'settled before the restart', { min: 1, max: 1e6, byDefault: 100_000 }),
+    whole('--rounds <n>', 'turns of each system; the median counts', 1, 100).default(3),
+    whole('--seconds <n>', 'of one turn', 1, 600).default(4),
+    whole('--transfers <n>', 'settled before the restart', 1, 1e6).default(100_000),
     onlyOption(Object.keys(MEASURES)),
   ],
   run,

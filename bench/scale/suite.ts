@@ -9,8 +9,9 @@ import { poll } from '../../chaos/kernel/poll.ts';
 import { isLinkedWithAll } from '../../chaos/backends/linked.ts';
 import { allOrFirstError } from '../../chaos/kernel/settle.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
+import { whole } from '../../sim/whole-number.ts';
 import { bytesIn } from '../proc.ts';
-import { integerOption, type Context, type Row, type Suite } from '../suite.ts';
+import type { Context, Row, Suite } from '../suite.ts';
 import { startContainers } from './containers.ts';
 import type { Fleet, FleetNode } from './fleet.ts';
 import { startProcesses } from './processes.ts';
@@ -39,20 +40,17 @@ export const scale: Suite<Options> = {
   name: 'scale',
   description: 'many real nodes join, take writes, are partitioned and killed, and heal',
   options: [
-    integerOption('--nodes <n>', 'size of the cluster', { min: 6, max: 200, byDefault: 20 }),
+    whole('--nodes <n>', 'size of the cluster', 6, 200).default(20),
     new Option('--cluster <backend>', 'processes need root and nftables')
       .choices(Object.keys(BACKENDS))
       .default('containers'),
-    integerOption('--wave <n>', 'nodes that start together; the next wait until these are linked', {
-      min: 2,
-      max: 200,
-      byDefault: 5,
-    }),
-    integerOption('--suspicion-ms <n>', 'AETHEL_SUSPICION_MS; the heartbeat is a quarter of it', {
-      min: 1_000,
-      max: 20_000,
-      byDefault: 1_000,
-    }),
+    whole('--wave <n>', 'nodes that start together; the next wait until these are linked', 2, 200).default(5),
+    whole(
+      '--suspicion-ms <n>',
+      'AETHEL_SUSPICION_MS; the heartbeat is a quarter of it',
+      1_000,
+      20_000,
+    ).default(1_000),
   ],
   run,
 };

@@ -6,6 +6,7 @@
  */
 import type { LatticeClient } from '../../chaos/backends/client.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
+import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import {
   assertRunning,
@@ -18,7 +19,7 @@ import {
 } from '../nodes.ts';
 import { anonymousBytesOf, cpuMsOf } from '../proc.ts';
 import { stopProcess } from '../sandbox.ts';
-import { integerOption, type Context, type Row, type Suite } from '../suite.ts';
+import type { Context, Row, Suite } from '../suite.ts';
 
 /** With fewer records, the garbage on the heap is a large part of the memory, so no threshold applies. */
 const RECORDS = 1_000_000;
@@ -34,13 +35,7 @@ interface Options {
 export const start: Suite<Options> = {
   name: 'start',
   description: 'the start of a node on a full store, and the memory of a record',
-  options: [
-    integerOption('--records <n>', 'records in the store', {
-      min: 1_000,
-      max: 10_000_000,
-      byDefault: RECORDS,
-    }),
-  ],
+  options: [whole('--records <n>', 'records in the store', 1_000, 10_000_000).default(RECORDS)],
   run,
 };
 

@@ -9,9 +9,10 @@ import { startProcessCluster, type ProcessSite } from '../../chaos/backends/proc
 import type { Demand } from '../../chaos/backends/processes/links.ts';
 import type { Lung } from '../../chaos/backends/site.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
+import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { clientOf, labOptionsOf, newRunId, writeRecords, type Build } from '../nodes.ts';
-import { integerOption, median, type Context, type Row, type Suite } from '../suite.ts';
+import { median, type Context, type Row, type Suite } from '../suite.ts';
 
 /** Measured: 150 to 200 bytes on the wire. Records that are sent twice miss this. */
 const RECORD_BYTES_MAX = 270;
@@ -27,16 +28,8 @@ export const sync: Suite<Options> = {
   name: 'sync',
   description: 'time and bytes until two nodes are equal again after a partition',
   options: [
-    integerOption('--records <n>', 'records that an empty node fetches', {
-      min: 1_000,
-      max: 1_000_000,
-      byDefault: 100_000,
-    }),
-    integerOption('--rounds <n>', 'runs of each scenario; the median counts', {
-      min: 1,
-      max: 100,
-      byDefault: 3,
-    }),
+    whole('--records <n>', 'records that an empty node fetches', 1_000, 1_000_000).default(100_000),
+    whole('--rounds <n>', 'runs of each scenario; the median counts', 1, 100).default(3),
   ],
   run,
 };
