@@ -13,6 +13,7 @@ import {
   swallowsSiblings,
 } from './bugs.ts';
 import type { Changes } from './checkout.ts';
+import type { Edit } from './edits.ts';
 
 export interface Mutant extends Changes {
   readonly name: string;
@@ -293,16 +294,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'holds writes back until it reaches a majority',
     promise: null,
-    edits: [
-      {
-        point: 'acknowledge-write',
-        code: (it) => `
-          (this.held ??= []).push(...writes);
-          if (this.#roster.refusal(needOf('majority', this.#roster.count)) !== null) return;
-          writes = this.held.splice(0);
-          ${it}`,
-      },
-    ],
+    edits: [holdsWritesBack("needOf('majority', this.#roster.count)")],
+    scenario: 'halves',
+    caughtBy: 'availability',
+  },
+  {
+    name: 'holds writes back while it is alone',
+    promise: null,
+    edits: [holdsWritesBack('Math.min(2, this.#roster.count)')],
     scenario: 'halves',
     caughtBy: 'availability',
   },
@@ -431,3 +430,15 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'money-kept',
   },
 ];
+
+/** Neither answers nor refuses writes until it reaches enough members. @param need code that gives their number */
+function holdsWritesBack(need: string): Edit {
+  return {
+    point: 'acknowledge-write',
+    code: (it) => `
+      (this.held ??= []).push(...writes);
+      if (this.#roster.refusal(${need}) !== null) return;
+      writes = this.held.splice(0);
+      ${it}`,
+  };
+}

@@ -2,5 +2,6 @@
 name: halves
 steps:
   - { halves: all, after: 500ms, for: 3s }
-  - { isolate: third, after: 0ms, for: 2s }
+  # The driver awaits no write of a node that is alone, so this cut must outlast the 8 s that `availability` accepts.
+  - { isolate: third, after: 0ms, for: 12s }
 claims: { recovery: budget }
