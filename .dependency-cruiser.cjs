@@ -88,10 +88,10 @@ module.exports = {
       to: { path: '^node/(runtime|lungs|storage|signing|http|observe)/', pathNot: '^node/$1/' },
     },
     {
-      name: 'only-compose-composes',
+      name: 'only-the-app-assembles',
       severity: 'error',
       from: { path: '^node/(runtime|lungs|storage|signing|http|observe|protocol)/' },
-      to: { path: '^node/((main|create-node)\\.ts$|(compose|config|cli)/)' },
+      to: { path: '^node/((main|create-node)\\.ts$|(app|config|cli)/)' },
     },
     {
       name: 'system-knows-no-module',

@@ -11,7 +11,7 @@
  */
 import { DEFAULT_ENV_FILE, loadConfig } from './config/config.ts';
 import { disk } from './config/exposure.ts';
-import { composeNode } from './compose/compose.ts';
+import { assembleNode } from './app/assemble.ts';
 import { HttpServer } from './http/server/server.ts';
 import { createLogger } from './observe/logger.ts';
 
@@ -40,7 +40,7 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
   await server.listen();
   const logger = createLogger({ ...config.log, node: config.nodeName });
   try {
-    const node = await composeNode(config, {
+    const node = await assembleNode(config, {
       logger,
       server,
       end: () => void stop(),

@@ -7,16 +7,16 @@
  *   0 stopped as asked   1 crashed   2 configuration, or too few file descriptors   3 store or identity
  *   4 HTTP port taken    130 stopped by a second signal
  */
-import { exitOnStop, handleSignals } from './compose/signals.ts';
+import { exitOnStop, handleSignals } from './app/signals.ts';
 import { enableCompileCache } from 'node:module';
 import { afterAwakeMs } from './system/timers.ts';
-import { crash } from './compose/crash.ts';
+import { crash } from './app/crash.ts';
 import { connectionsFor, shortOfDescriptors } from './system/descriptors.ts';
 import { endProcess } from './system/end-process.ts';
 import type { Config } from './config/config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
-import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './compose/reload.ts';
-import { retainTickObject, setCompilerFlags, setV8Flags } from './compose/v8-flags.ts';
+import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './app/reload.ts';
+import { retainTickObject, setCompilerFlags, setV8Flags } from './app/v8-flags.ts';
 
 enableCompileCache();
 retainTickObject();
@@ -76,12 +76,12 @@ async function runNode(): Promise<void> {
     return failLater(EXIT.listen, `cannot listen for HTTP on ${host}:${port}: ${refusal}`);
   }
 
-  const { composeNode } = await import('./compose/compose.ts');
+  const { assembleNode } = await import('./app/assemble.ts');
   setV8Flags();
   let reloadFailure: string | null = null;
-  let node: Awaited<ReturnType<typeof composeNode>>;
+  let node: Awaited<ReturnType<typeof assembleNode>>;
   try {
-    node = await composeNode(config, {
+    node = await assembleNode(config, {
       logger,
       server,
       end: () => void setTimeout(() => void stop(EXIT.ok, 'left the cluster'), FLUSH_MS),

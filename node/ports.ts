@@ -1,6 +1,6 @@
 /**
  * The interfaces between the modules. The runtime and the adapters (lungs, storage, signing, http, observe) implement
- * or use them, and never import one another; compose/ connects them.
+ * or use them, and never import one another; app/ connects them.
  */
 import type { Held } from './protocol/backup/format.ts';
 import type { AckDemand, Beacon, Precondition, WriteEntry, WriteOutcome } from './protocol/inputs-effects.ts';
@@ -358,7 +358,7 @@ export interface NodeStatus {
   readonly conditions: readonly Condition[];
 }
 
-/** Something that is wrong with the node now; see compose/conditions.ts. */
+/** Something that is wrong with the node now; see app/conditions.ts. */
 export interface Condition {
   readonly name: string;
   /** false: a warning */

@@ -7,7 +7,7 @@ const COPIES = {
   'kubernetes/chart/Chart.yaml': /^(?:version|appVersion): (.+)/gm,
   'kubernetes/aethel.yaml': /(?:io\/version: "|aethel\/node:)(.+)"/g,
   // The first section only.
-  'CHANGELOG.md': /^[^]*?\n## (\S+)/g,
+  'CHANGELOG.md': /^[^]*?\n## (\d\S*)/g,
 };
 
 /** @returns a sentence for each file that has another version, or none */

@@ -1,7 +1,7 @@
 /** Runs one command of `aethel`. A failure is one line on standard error, and an exit code. */
 import { CommanderError } from 'commander';
 import { codeOf, CommandError, EXIT, messageOf, StartError } from '../errors.ts';
-import { exitOnStop } from '../compose/signals.ts';
+import { exitOnStop } from '../app/signals.ts';
 import type { Command } from './command.ts';
 import { commandsWith } from './commands.ts';
 import { parserOf } from './program.ts';

@@ -1,4 +1,4 @@
-/** Runs the checks of compose/conditions.ts for whoever asks, and logs when a condition begins or ends. */
+/** Runs the checks of app/conditions.ts for whoever asks, and logs when a condition begins or ends. */
 import { repeat } from '../system/timers.ts';
 import type { Clock, Condition, Logger } from '../ports.ts';
 

@@ -12,7 +12,7 @@ import { VERSION } from '../version.ts';
 import type { Traces } from './traces.ts';
 
 export interface MetricsModules {
-  /** null until the node is composed */
+  /** null until the node is assembled */
   readonly status: () => NodeStatus | null;
   /** all conditions that the status may have */
   readonly checks?: () => readonly Pick<Check, 'name' | 'blocksReadiness'>[];

@@ -41,7 +41,7 @@ export interface CoreModules {
   readonly disk?: DiskQuota;
 }
 
-/** All that tunes a core. The node derives it from its settings in compose/core-options.ts. */
+/** All that tunes a core. The node derives it from its settings in app/core-options.ts. */
 export interface CoreOptions {
   readonly policy: Policy;
   readonly detector: DetectorOptions;

@@ -63,7 +63,7 @@ export interface NodeHost {
 }
 
 /** A node whose modules are connected. Nothing runs before `start`. */
-export interface ComposedNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lungs, 'changeKeys'> {
+export interface AssembledNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lungs, 'changeKeys'> {
   /** notes what an operator did */
   readonly audit: (action: OperatorAction) => void;
   readonly peerId: NodeId;
@@ -74,7 +74,7 @@ export interface ComposedNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<Lu
  *
  * @throws StartError, and the system's own errors
  */
-export async function composeNode(config: Config, host: NodeHost): Promise<ComposedNode> {
+export async function assembleNode(config: Config, host: NodeHost): Promise<AssembledNode> {
   const state = await openState(config, host.logger);
   try {
     return connect(state, host, await loadTraces(config, state.identity.id));
@@ -85,7 +85,7 @@ export async function composeNode(config: Config, host: NodeHost): Promise<Compo
 }
 
 /** Parts that need each other receive functions. These run only after all parts exist. */
-function connect(state: OpenState, host: NodeHost, traces: Traces | null): ComposedNode {
+function connect(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
   const { logger, server, settings, end } = host;
   const { config, identity, storage, stateWatch, core, reserve, faults, loss } = state;
   const metrics = new NodeMetrics({
