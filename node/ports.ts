@@ -13,6 +13,7 @@ import type { CommitLog } from './protocol/state/log/commit-log.ts';
 import type { KeyRange, Walk } from './protocol/state/key-range.ts';
 import type { LogEntry } from './protocol/state/log/log-page.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './protocol/state/record.ts';
+import type { VersionVector } from './protocol/state/version-vector.ts';
 import type { Usage } from './protocol/state/write.ts';
 import type { SizeFailure } from './protocol/sync/page-size.ts';
 
@@ -271,8 +272,6 @@ export interface Clock {
   monotonicMs(): number;
   /** @returns a function that cancels */
   after(ms: number, run: () => void): () => void;
-  /** how late timers were recently, in ms; absent when nobody measures it */
-  lagMs?(): number;
 }
 
 /** The log. Keep the message constant, and put the facts into fields. Fields named like a secret are redacted. */
@@ -443,6 +442,8 @@ export interface StateSummary {
   readonly size: number;
   /** the end of the log of this node's own commits; null: unknown */
   readonly log: LogEnd | null;
+  /** what the node had seen at this root; absent unless it was asked for, is short enough and is durable */
+  readonly vector?: VersionVector | null;
 }
 
 /** Something that an operator did, for the audit log. */
@@ -481,9 +482,10 @@ export interface LatticeApi {
   proof(key: string): Promise<ProofDocument>;
   /** The node's own commits that a checkpoint may cover, valid in this turn of the event loop; null: none. */
   commitLog(): CommitLog | null;
-  state(): Promise<StateSummary>;
-  /** As `state`, but waits up to `waitMs` while the root is still `root`. */
-  stateUnlike(root: string, waitMs: number, signal: AbortSignal): Promise<StateSummary>;
+  /** @param hasVector for a member's poll */
+  state(hasVector?: boolean): Promise<StateSummary>;
+  /** Waits up to `waitMs` while the root is still `root`, or until `signal` aborts. */
+  awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void>;
   /**
    * Live entries in the order of the keys' UTF-8 bytes. A page ends before `bytesMax` of values, siblings included, but
    * has at least one entry. `next` is its last key when more follow.

@@ -16,7 +16,7 @@ import type {
 import { Core } from '../node/protocol/core.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
-import type { NodeId } from '../node/protocol/ids.ts';
+import type { Digest, NodeId } from '../node/protocol/ids.ts';
 import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
 import type { ShutdownState } from '../node/protocol/members/shutdown.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
@@ -35,6 +35,7 @@ import { P2pLung } from './p2p.ts';
 import { rngOf } from './rng.ts';
 import type { Topology } from './topology.ts';
 import type { Wire } from './wire.ts';
+import { polledVector } from '../node/protocol/sync/gossip-progress.ts';
 import type { World } from './world.ts';
 
 /** The checks, which observe every host. */
@@ -157,7 +158,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     const { redialMs, timeoutMs } = options;
     this.exchanges = new Exchanges({ world, wire }, { timeoutMs }, this);
     this.http = new HttpLung(
-      { world, beacon: () => this.#beacon(), root: () => this.#core.state.root() },
+      { world, beacon: (known) => this.#beacon(known), root: () => this.#core.state.root() },
       { timeoutMs },
       this,
     );
@@ -198,6 +199,11 @@ export class Host implements ExchangeMachine, HttpMachine {
   }
 
   /** ms since the epoch, by this host's own clock */
+  /** The core's local health multiplier. */
+  get health(): number {
+    return this.#core.healthAt(this.#modules.world.now * this.#rate);
+  }
+
   wallMs(): number {
     return EPOCH_MS + Math.floor(this.#modules.world.now * this.#rate) + this.clockOffsetMs;
   }
@@ -434,7 +440,8 @@ export class Host implements ExchangeMachine, HttpMachine {
     );
   }
 
-  #beacon(): Beacon {
+  /** @param known the root that the asker has */
+  #beacon(known: Digest): Beacon {
     const { state } = this.#core;
     const truth = {
       root: state.root(),
@@ -443,7 +450,7 @@ export class Host implements ExchangeMachine, HttpMachine {
       isWatching: false,
       isResting: false,
       ...this.#core.syncFlags,
-      vector: null,
+      vector: state.root() === known ? null : polledVector(state.vector),
     };
     return this.liar?.beacon(truth, null) ?? truth;
   }

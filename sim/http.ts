@@ -14,8 +14,8 @@ export interface HttpMachine extends Machine {
 
 export interface HttpModules {
   readonly world: World;
-  /** the machine's current beacon */
-  readonly beacon: () => Beacon;
+  /** the machine's current beacon, for an asker with this root */
+  readonly beacon: (known: Digest) => Beacon;
   readonly root: () => Digest;
 }
 
@@ -69,7 +69,7 @@ export class HttpLung {
       if (!peer.isUp) return this.#refused(peer, () => silent('refused'));
       peer.receive(() => {
         peer.http.#serve(root, waitMs, () => {
-          const beacon = peer.http.#modules.beacon();
+          const beacon = peer.http.#modules.beacon(root);
           const { life } = self;
           world.send(peer.number, self.number, 'http', () => {
             self.receive(() => {

@@ -1,6 +1,6 @@
 /**
- * Checks P3 from outside: compares what each host heard over each lung with the mode that it claims. Times are
- * attentive time, which leaves out the host's own stalls, as in its failure detector.
+ * Checks P3 from outside: compares what each host heard over each lung with the mode that it claims. A host's own
+ * stalls do not count as silence. After a stall, its local health multiplier may delay a verdict, but not bring it on.
  */
 import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
@@ -11,10 +11,13 @@ import type { Host } from './host.ts';
 interface Ear {
   life: number;
   lastStepAt: number;
-  attentiveMs: number;
-  /** attentive time of the last thing heard; null if nothing was heard since the host started */
+  /** the time without the host's stalls */
+  awakeMs: number;
+  /** the same, divided by its multiplier */
+  scaledMs: number;
+  /** `scaledMs` of the last thing heard; null if nothing was heard since the host started */
   heard: Record<LungName, number | null>;
-  /** attentive time of the last thing heard over P2P, by peer: a host may call a peer silent only if this is old */
+  /** `awakeMs` of the last thing heard over P2P, by peer: a host may call a peer silent only if this is old */
   readonly p2pFrom: Map<NodeId, number>;
   /** by peer: virtual time of its last clock reading, and of its first since this host's clock was moved */
   readonly clockFrom: Map<NodeId, number>;
@@ -35,6 +38,8 @@ const CLOCK_FRESH_MS = 35_000;
 const WITNESSES = 3;
 /** Time for a host to judge its clock (at its next tick) after it has heard from all peers, in ms. */
 const VERDICT_MS = 1_000;
+/** A longer gap between two steps, in heartbeats, is a stall. */
+const STEP_GAP_BEATS = 1.6;
 /** How many ticks a verdict may lag behind the evidence, on top of the detector's own windows. */
 const SLACK_TICKS = 2;
 /** Margin on top of the longest failback delay, in ms. Once P2P has been steady for that long, the mode must be P2P. */
@@ -56,21 +61,23 @@ export class ModeChecker {
   stepped(host: Host, input: Input, now: number): string | null {
     const ear = this.#ear(host, now);
     const { detector } = this.#options;
-    ear.attentiveMs += Math.min(now - ear.lastStepAt, detector.attentiveStepMs);
+    const awakeMs = this.#awakeSinceStepMs(ear, now);
+    ear.awakeMs += awakeMs;
+    ear.scaledMs += awakeMs / host.health;
     ear.lastStepAt = now;
     // A link change restarts the steady period of P2P.
-    if (input.type === 'link' && input.lung === 'p2p') ear.p2pSince = ear.attentiveMs;
+    if (input.type === 'link' && input.lung === 'p2p') ear.p2pSince = ear.scaledMs;
     if (input.type === 'heard' && (input.beacon?.wallMs ?? null) !== null) {
       ear.clockFrom.set(input.peer, now);
       if (!ear.clockFirst.has(input.peer)) ear.clockFirst.set(input.peer, now);
     }
     const lung = lungHeard(input);
     if (lung !== null) {
-      if (lung === 'p2p' && 'peer' in input) ear.p2pFrom.set(input.peer, ear.attentiveMs);
+      if (lung === 'p2p' && 'peer' in input) ear.p2pFrom.set(input.peer, ear.awakeMs);
       const before = ear.heard[lung];
-      ear.heard[lung] = ear.attentiveMs;
-      if (lung === 'p2p' && (before === null || ear.attentiveMs - before > detector.suspectMs))
-        ear.p2pSince = ear.attentiveMs;
+      ear.heard[lung] = ear.scaledMs;
+      if (lung === 'p2p' && (before === null || ear.scaledMs - before > detector.suspectMs))
+        ear.p2pSince = ear.scaledMs;
     }
     return input.type === 'timer' && input.timer === 'tick' ? this.#judge(host, ear) : null;
   }
@@ -81,8 +88,7 @@ export class ModeChecker {
     if (!event.reason.startsWith('silent')) return null;
     const ear = this.#ear(host, now);
     const { detector, policy } = this.#options;
-    const attentiveMs = ear.attentiveMs + Math.min(now - ear.lastStepAt, detector.attentiveStepMs);
-    const silentMs = attentiveMs - (ear.p2pFrom.get(event.peer) ?? 0);
+    const silentMs = ear.awakeMs + this.#awakeSinceStepMs(ear, now) - (ear.p2pFrom.get(event.peer) ?? 0);
     // Allow 2 % for clock drift.
     if (silentMs >= 0.98 * detector.suspicionMs - policy.tickMs) return null;
     return `host ${host.number} calls a peer dead after ${Math.round(silentMs)} ms of listening`;
@@ -103,19 +109,24 @@ export class ModeChecker {
     this.#ear(host, now).clockFirst.clear();
   }
 
+  #awakeSinceStepMs({ lastStepAt }: Ear, now: number): number {
+    const { beatMs, tickMs } = this.#options.policy;
+    return Math.min(now - lastStepAt, Math.max(STEP_GAP_BEATS * beatMs, 4 * tickMs));
+  }
+
   #judge(host: Host, ear: Ear): string | null {
     const { mode, forced } = host.core.mode();
     const { detector, policy } = this.#options;
     const slackMs = SLACK_TICKS * policy.tickMs;
     const p2pMs = silence(ear, 'p2p');
-    ear.httpSince = mode === 'HTTP' ? (ear.httpSince ?? ear.attentiveMs) : null;
+    ear.httpSince = mode === 'HTTP' ? (ear.httpSince ?? ear.scaledMs) : null;
     switch (mode) {
       case 'P2P':
         if (p2pMs <= detector.suspicionMs + slackMs) return null;
         return `host ${host.number} says P2P after ${Math.round(p2pMs)} ms without a word over it`;
       case 'HTTP': {
         const httpMs = silence(ear, 'http');
-        const isNew = ear.attentiveMs - (ear.httpSince ?? 0) <= ASKED_ANEW_MS;
+        const isNew = ear.scaledMs - (ear.httpSince ?? 0) <= ASKED_ANEW_MS;
         if (httpMs > (isNew ? detector.httpWarmMs : detector.httpFreshMs + policy.eagerWaitMs) + slackMs)
           return (
             `host ${host.number} says HTTP after ${Math.round(httpMs)} ms without a word over it, ` +
@@ -124,16 +135,16 @@ export class ModeChecker {
         if (
           forced === null &&
           p2pMs <= policy.tickMs &&
-          ear.attentiveMs - ear.p2pSince > this.#options.mode.returnMaxMs + RETURN_MARGIN_MS
+          ear.scaledMs - ear.p2pSince > this.#options.mode.returnMaxMs + RETURN_MARGIN_MS
         )
           return (
             `host ${host.number} says HTTP although it has heard P2P for ` +
-            `${Math.round(ear.attentiveMs - ear.p2pSince)} ms`
+            `${Math.round(ear.scaledMs - ear.p2pSince)} ms`
           );
         return null;
       }
       case 'NONE':
-        if (forced !== 'HTTP' && p2pMs <= policy.tickMs && ear.attentiveMs - p2pMs > ear.p2pSince)
+        if (forced !== 'HTTP' && p2pMs <= policy.tickMs && ear.scaledMs - p2pMs > ear.p2pSince)
           return `host ${host.number} says NONE ${Math.round(p2pMs)} ms after a word over P2P`;
         return null;
     }
@@ -145,7 +156,8 @@ export class ModeChecker {
     const ear: Ear = {
       life: host.life,
       lastStepAt: now,
-      attentiveMs: 0,
+      awakeMs: 0,
+      scaledMs: 0,
       heard: { p2p: null, http: null },
       p2pFrom: new Map(),
       clockFrom: new Map(),
@@ -158,9 +170,9 @@ export class ModeChecker {
   }
 }
 
-function silence({ attentiveMs, heard }: Ear, lung: LungName): number {
+function silence({ scaledMs, heard }: Ear, lung: LungName): number {
   const at = heard[lung];
-  return at === null ? Infinity : attentiveMs - at;
+  return at === null ? Infinity : scaledMs - at;
 }
 
 /** The lung over which this input shows that a peer is alive, or null. */

@@ -1,5 +1,6 @@
 /** What the second lung asks while writes flow. */
 import type { LungName } from '../node/protocol/events.ts';
+import { distantWorld } from '../test/support/distant-world.ts';
 import { allIn, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
@@ -24,6 +25,31 @@ describe('while writes flow', () => {
   it('no session starts for a root that is only out of date', () => {
     const pushes = WRITES * (NODES - 1);
     expect(flow(cutCluster(withoutP2p)).asks).toBeLessThan(1.02 * pushes);
+  });
+
+  it.each([
+    ['HTTP', withoutP2p],
+    ['gossip', () => false],
+  ])('repair does not fetch what %s is about to deliver, on a slow network', (_lung, isCut) => {
+    expect(sessionsDuring(cutCluster(isCut, undefined, 1, 60), 5)).toBeLessThanOrEqual(NODES);
+  });
+
+  it('a dead member causes no sessions between the others', () => {
+    const { world, hosts } = cutCluster(
+      (from, to, lung) => lung === 'p2p' || from * to === 0,
+      undefined,
+      1,
+      60,
+    );
+    const others = { world, hosts: hosts.slice(1) };
+    flow(others);
+    expect(sessionsDuring(others, 1)).toBeLessThanOrEqual(others.hosts.length);
+  });
+
+  it('many writes share a push, and still arrive within 250 ms', () => {
+    const { asks, longestMs } = flow(cutCluster(withoutP2p), 10);
+    expect(asks).toBeLessThan(0.6 * WRITES * (NODES - 1));
+    expect(longestMs).toBeLessThan(250);
   });
 
   it('records that no author can push are relayed without the longer gap between polls', () => {
@@ -59,8 +85,8 @@ interface Cluster {
 }
 
 /** Cuts, and waits until all have noticed. */
-function cutCluster(isCut: IsCut, isDeaf: World['isDeaf'] = () => false, seed = 1): Cluster {
-  const world = new World({ ...WORLD_DEFAULTS, seed });
+function cutCluster(isCut: IsCut, isDeaf: World['isDeaf'] = () => false, seed = 1, delayMs = 0): Cluster {
+  const world = delayMs > 0 ? distantWorld(seed, delayMs) : new World({ ...WORLD_DEFAULTS, seed });
   const hosts = startHosts(world, seed, NODES);
   world.runTo(3_000);
   world.rule = (from, to, lung) => (isCut(from, to, lung) ? 'drop' : 'pass');
@@ -69,15 +95,22 @@ function cutCluster(isCut: IsCut, isDeaf: World['isDeaf'] = () => false, seed = 
   return { world, hosts };
 }
 
+function sessionsDuring(cluster: Cluster, flows: number): number {
+  const since = cluster.world.now;
+  for (let n = 0; n < flows; n += 1) flow(cluster);
+  const events = cluster.hosts.flatMap((host) => host.events);
+  return events.filter(({ at, event }) => at > since && event.type === 'reconciliation').length;
+}
+
 /** Writes to the nodes in turn. @returns the requests meanwhile, and the longest time until all had a write */
-function flow({ world, hosts }: Cluster) {
+function flow({ world, hosts }: Cluster, everyMs = WRITE_EVERY_MS) {
   const { poll, ask } = structuredClone(world.traffic.counts);
   const unseen = new Map<string, number>();
   let longestMs = 0;
-  for (let ms = 0; ms < WRITES * WRITE_EVERY_MS; ms += LOOK_EVERY_MS) {
-    if (ms % WRITE_EVERY_MS === 0) {
+  for (let ms = 0; ms < WRITES * everyMs; ms += LOOK_EVERY_MS) {
+    if (ms % everyMs === 0) {
       const key = `k${world.now}`;
-      hosts[(ms / WRITE_EVERY_MS) % NODES]?.write([{ key, value: '1' }], () => undefined);
+      hosts[(ms / everyMs) % hosts.length]?.write([{ key, value: '1' }], () => undefined);
       unseen.set(key, world.now);
     }
     world.runTo(world.now + LOOK_EVERY_MS);

@@ -223,7 +223,6 @@ function coreOptions(overrides: Overrides): CoreOptions {
       suspicionMs: detector.suspicionMs * pace,
       suspectMs: detector.suspectMs * pace,
       restingSuspectMs: detector.restingSuspectMs * pace,
-      attentiveStepMs: Math.max(detector.attentiveStepMs * Math.max(1, pace), 4 * (overrides.tickMs ?? 0)),
     },
   };
 }

@@ -98,6 +98,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     identity,
     logger,
     metrics,
+    health: () => core.healthAt(clock.monotonicMs()),
     httpPort: () => server.port,
     tell: () => membersToTell(core, lungs),
     isOutsider: (peer) => core.isOutsider(peer),

@@ -6,6 +6,7 @@ import { scopedKeysOf } from '../config/scope.ts';
 import { DuplicateIdDetector } from '../lungs/http/duplicate-ids.ts';
 import { HttpLung } from '../lungs/http/http-lung.ts';
 import { memberKeyOf, type MemberKeys } from '../lungs/http/member.ts';
+import type { Health } from '../lungs/overload.ts';
 import { P2pLung } from '../lungs/p2p/p2p-lung.ts';
 import { PrivateNetwork } from '../lungs/p2p/private-network/private-network.ts';
 import type { NodeMetrics } from '../observe/metrics.ts';
@@ -21,6 +22,7 @@ export interface LungsModules {
   readonly identity: Identity;
   readonly logger: Logger;
   readonly metrics: NodeMetrics;
+  readonly health: Health;
   /** the port on which this node answers HTTP */
   readonly httpPort: () => number;
   /** the members that this node knows, for members that ask */
@@ -45,7 +47,7 @@ export interface Lungs {
 }
 
 export function makeLungs(config: Config, modules: LungsModules): Lungs {
-  const { identity, logger, metrics, httpPort } = modules;
+  const { identity, logger, metrics, health, httpPort } = modules;
   const keys = scopedKeysOf(config);
   const network = new PrivateNetwork(keys, clock, Math.random);
   let memberKeys = memberKeysOf(keys);
@@ -62,6 +64,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
       self: identity.id,
       keys: () => memberKeys,
       clock,
+      health,
       logger,
       duplicateIds,
       sign: (bytes) => identity.sign(bytes),
@@ -76,6 +79,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
       {
         identity,
         clock,
+        health,
         logger,
         rng: Math.random,
         onBytes: metrics.bytesOf('p2p'),

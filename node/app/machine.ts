@@ -1,17 +1,17 @@
 /** What the machine gives a node: a clock, processors, addresses and names. */
 import { lookup, Resolver } from 'node:dns/promises';
 import { availableParallelism, networkInterfaces } from 'node:os';
-import { withLagMonitor } from '../observe/lag.ts';
+import type { Clock } from '../ports.ts';
 
-/** The real clock and timers. It also measures the event loop's lag. */
-export const systemClock = withLagMonitor({
+/** The real clock and timers. */
+export const systemClock: Clock = {
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   after: (ms, run) => {
     const timer = setTimeout(run, ms);
     return () => clearTimeout(timer);
   },
-});
+};
 
 /** Three threads verify about as many signatures as the node's own thread can merge. */
 const VERIFYING_THREADS_MAX = 3;

@@ -4,7 +4,7 @@
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Config } from '../config/config.ts';
-import { CALM, headStartMs } from '../lungs/overload.ts';
+import { headStartMs } from '../lungs/overload.ts';
 import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type Logger, type ToldMember } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LungName } from '../protocol/events.ts';
@@ -35,7 +35,7 @@ export function makePeerDiscovery(
   logger: Logger,
 ): PeerDiscovery {
   const { http, p2p } = lungs;
-  const putOffMs = (): number => headStartMs({ ...CALM, lagMs: clock.lagMs() });
+  const putOffMs = (): number => headStartMs(core.healthAt(clock.monotonicMs()));
   const toP2p = new AddressLookup(
     {
       clock,

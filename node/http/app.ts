@@ -110,6 +110,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     api: modules.api,
     admission: modules.admission,
     metricsText: modules.metricsText,
+    isForMember: modules.isForMember ?? (() => false),
     audit: (request, by, action, detail = {}) =>
       modules.audit?.({ action, by, from: request.socket.remoteAddress ?? null, detail }),
     ...writerCheck(tokens, { insecure: options.insecure }),
@@ -128,7 +129,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
 
   app.use(securityHeaders, ...(modules.extensions ?? []));
   app.use((request, response, next) => {
-    if (modules.isForMember?.(response) === true) return next();
+    if (context.isForMember(response)) return next();
     modules.began?.(request);
     const isRead = request.method === 'GET' || request.method === 'HEAD';
     if (isRead && !isOpen(request.path)) reader.assertReader(request, request.path);

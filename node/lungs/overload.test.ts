@@ -1,57 +1,20 @@
 import { HandClock } from '../../test/support/hand-clock.ts';
-import {
-  CALM,
-  afterScaledTimeout,
-  atOnce,
-  headStartMs,
-  scaledTimeoutMs,
-  pauseMs,
-  SlowAnswers,
-} from './overload.ts';
-import type { Strain } from './overload.ts';
-
-const lag = (lagMs: number): Strain => ({ ...CALM, lagMs });
+import { afterScaledTimeout, atOnce, headStartMs, scaledMs } from './overload.ts';
 
 describe('the pace of a node', () => {
   it.each([
-    [0, 16, 250, 500, 0],
-    [60, 16, 250, 500, 0],
-    [120, 8, 500, 960, 1_920],
-    [240, 4, 1_000, 1_920, 3_840],
-    [480, 2, 2_000, 3_840, 7_680],
-    [960, 1, 4_000, 7_680, 15_360],
-    [2_000, 1, 8_333, 15_000, 20_000],
-    [60_000, 1, 10_000, 15_000, 20_000],
-  ])('with timers %d ms late', (lagMs, links, pause, patience, headStart) => {
-    const strain = lag(lagMs);
-    expect(atOnce(16, strain)).toBe(links);
-    expect(Math.round(pauseMs(250, strain))).toBe(pause);
-    expect(scaledTimeoutMs(500, strain)).toBe(patience);
-    expect(headStartMs(strain)).toBe(headStart);
+    [1, 16, 2_000, 0],
+    [1.25, 13, 2_500, 0],
+    [2, 8, 4_000, 2_500],
+    [9, 2, 15_000, 20_000],
+  ])('with a multiplier of %d', (multiplier, links, timeoutMs, headStart) => {
+    expect(atOnce(16, multiplier)).toBe(links);
+    expect(scaledMs(2_000, multiplier)).toBe(timeoutMs);
+    expect(headStartMs(multiplier)).toBe(headStart);
   });
 
   it('never shortens a pause or a timeout', () => {
-    expect(pauseMs(60_000, lag(2_000))).toBe(60_000);
-    expect(scaledTimeoutMs(60_000, lag(2_000))).toBe(60_000);
-  });
-
-  it('has longer timeouts when other nodes were slow to answer, even if this node is calm', () => {
-    const strain = { lagMs: 0, answerMs: 900 };
-    expect(scaledTimeoutMs(500, strain)).toBe(1_800);
-    expect(scaledTimeoutMs(2_000, strain)).toBe(2_000);
-    expect(atOnce(16, strain)).toBe(16);
-  });
-});
-
-describe('the slowest recent answer', () => {
-  it('halves in five seconds, and is replaced by a slower one', () => {
-    const answers = new SlowAnswers();
-    expect(answers.ms(1_000)).toBe(0);
-    answers.saw(800, 1_000);
-    answers.saw(100, 2_000);
-    expect(answers.ms(6_000)).toBe(400);
-    answers.saw(500, 6_000);
-    expect(answers.ms(6_000)).toBe(500);
+    expect(scaledMs(60_000, 9)).toBe(60_000);
   });
 });
 
@@ -65,11 +28,11 @@ describe('a timeout', () => {
     expect(world.ended).toEqual([500]);
   });
 
-  it('grows while it runs when the node turns out to be strained', () => {
+  it('grows while it runs when the node turns out to be overloaded', () => {
     const world = new World();
     world.waits(500);
     world.pass(400);
-    world.strain = lag(300);
+    world.multiplier = 4.8;
     world.pass(1_900);
     expect(world.ended).toEqual([]);
     world.pass(100);
@@ -79,7 +42,7 @@ describe('a timeout', () => {
   it('never fires after it was cancelled, however often it grew', () => {
     const world = new World();
     const cancel = world.waits(500);
-    world.strain = lag(300);
+    world.multiplier = 4.8;
     world.pass(600);
     cancel();
     world.pass(60_000);
@@ -88,7 +51,7 @@ describe('a timeout', () => {
 });
 
 class World {
-  strain = CALM;
+  multiplier = 1;
   readonly ended: number[] = [];
   readonly #clock = new HandClock();
 
@@ -96,7 +59,7 @@ class World {
     return afterScaledTimeout(
       this.#clock,
       ms,
-      () => this.strain,
+      () => this.multiplier,
       () => this.ended.push(this.#clock.monotonicMs()),
     );
   }

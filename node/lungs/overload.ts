@@ -1,57 +1,36 @@
 /**
- * How much a lung does at once and how long it waits for answers, depending on the strain of this node. Strain is how
- * late the node's own timers fire and how long other nodes took to answer recently. A calm node uses its configured
- * values.
+ * How the lungs apply the node's local health multiplier (protocol/local-health.ts), and how they spare a slow peer.
  *
  * Without this, twenty nodes on two processors never connect: each dials all others and gives up before the answers
  * come.
- *
- *   lag, ms         ≤ 60     120     240     480     960 …
- *   links at once     16       8       4       2       1
- *   pauses           × 1     × 2     × 4     × 8    × 16     10 s at most
- *   timeouts        as configured, or eight times the lag, or twice the slowest answer; 15 s at most
- *   head start         0       2       4       8      15 s   20 s at most, for one node of each pair (dial-order.ts)
- *   new endpoints      1       1       0       0       0     once eight links are up (`untriedAtOnce`)
  */
 import type { Clock } from '../ports.ts';
+import { OVERLOADED } from '../protocol/local-health.ts';
 
-/** How overloaded this node is. */
-export interface Strain {
-  /** recent lag of this node's timers, ms */
-  readonly lagMs: number;
-  /** slowest recent answer, ms */
-  readonly answerMs: number;
-}
+/** Returns the local health multiplier of this moment, 1 to 9. */
+export type Health = () => number;
 
-/** No overload: all functions here return what they are given. */
-export const CALM: Strain = { lagMs: 0, answerMs: 0 };
-
-/** On a busy but not overloaded machine, timers rarely lag more. The worst in a minute was 113 ms, and it decays. */
-const CALM_LAG_MS = 60;
-const PAUSE_MS_MAX = 10_000;
-const TIMEOUT_MS_MAX = 15_000;
-const HEAD_START_MS_MAX = 20_000;
+const SCALED_MS_MAX = 15_000;
+/** For each point of the multiplier. A guess: enough for several handshakes. */
+const HEAD_START_MS = 2_500;
 /** Eight random links per node keep a graph connected. */
 const LINKS_ENOUGH = 8;
+/** Raising it sends a slow peer fewer connections, and delays the heal behind a proxy that accepts and then hangs. */
+const BACKOFF_MS_MAX = 8_000;
 
-/** @param max the number for a calm node */
-export function atOnce(max: number, strain: Strain): number {
-  return Math.max(1, Math.floor(max / stretch(strain)));
+/** Lengthens a timeout or a pause, up to 15 s. */
+export function scaledMs(ms: number, multiplier: number): number {
+  return Math.max(ms, Math.min(ms * multiplier, SCALED_MS_MAX));
 }
 
-/** Lengthens a pause between two attempts, up to 10 s. */
-export function pauseMs(ms: number, strain: Strain): number {
-  return Math.max(ms, Math.min(ms * stretch(strain), PAUSE_MS_MAX));
+/** @param max the number for a healthy node */
+export function atOnce(max: number, multiplier: number): number {
+  return Math.max(1, Math.round(max / multiplier));
 }
 
-/** Lengthens a timeout, up to 15 s. */
-export function scaledTimeoutMs(ms: number, { lagMs, answerMs }: Strain): number {
-  return Math.max(ms, Math.min(Math.max(8 * lagMs, 2 * answerMs), TIMEOUT_MS_MAX));
-}
-
-/** Head start of one node of a pair, in ms. */
-export function headStartMs({ lagMs }: Strain): number {
-  return lagMs <= CALM_LAG_MS ? 0 : Math.min(16 * lagMs, HEAD_START_MS_MAX);
+/** Head start of one node of a pair (dial-order.ts), in ms. */
+export function headStartMs(multiplier: number): number {
+  return multiplier < OVERLOADED ? 0 : HEAD_START_MS * (multiplier - 1);
 }
 
 /**
@@ -61,51 +40,40 @@ export function headStartMs({ lagMs }: Strain): number {
  *
  * @param links number of links that are up
  */
-export function untriedAtOnce(max: number, links: number, { lagMs }: Strain): number {
+export function untriedAtOnce(max: number, links: number, multiplier: number): number {
   if (links < LINKS_ENOUGH) return max;
-  return lagMs <= 2 * CALM_LAG_MS ? 1 : 0;
-}
-
-function stretch({ lagMs }: Strain): number {
-  return Math.max(1, lagMs / CALM_LAG_MS);
+  return multiplier < OVERLOADED ? 1 : 0;
 }
 
 /**
- * Calls `tooLate` after a timeout that grows while the node is strained, because an answer may have arrived unread.
+ * How long to wait next for a peer whose machine accepted the connection, and whose process took this long or did not
+ * answer in this time. Node accepts one connection in each turn of its event loop (libuv/libuv#3696). So each
+ * connection that is given up and dialled again delays the clients of a slow node by a turn.
+ */
+export function backedOffMs(waitedMs: number): number {
+  return Math.min(2 * waitedMs, BACKOFF_MS_MAX);
+}
+
+/**
+ * Calls `tooLate` after a timeout that follows the multiplier, because an answer may have arrived unread.
  *
  * @returns a function that cancels
  */
 export function afterScaledTimeout(
   clock: Clock,
   ms: number,
-  strain: () => Strain,
+  health: Health,
   tooLate: () => void,
 ): () => void {
   const startedAt = clock.monotonicMs();
   let cancel = (): void => undefined;
   const wait = (leftMs: number): void => {
     cancel = clock.after(leftMs, () => {
-      const stillMs = startedAt + scaledTimeoutMs(ms, strain()) - clock.monotonicMs();
-      if (stillMs > 0) wait(stillMs);
+      const stillMs = startedAt + scaledMs(ms, health()) - clock.monotonicMs();
+      if (stillMs > 0) wait(Math.min(stillMs, ms));
       else tooLate();
     });
   };
-  wait(scaledTimeoutMs(ms, strain()));
+  wait(ms);
   return () => cancel();
-}
-
-/** The slowest recent answer. The value halves every five seconds. */
-export class SlowAnswers {
-  #slowestMs = 0;
-  #at = 0;
-
-  saw(ms: number, now: number): void {
-    if (ms <= this.ms(now)) return;
-    this.#slowestMs = ms;
-    this.#at = now;
-  }
-
-  ms(now: number): number {
-    return this.#slowestMs * 2 ** ((this.#at - now) / 5_000);
-  }
 }

@@ -396,7 +396,7 @@ export function meteredApi(
     proof: (...given) => api.proof(...given),
     commitLog: (...given) => api.commitLog(...given),
     state: (...given) => api.state(...given),
-    stateUnlike: (...given) => api.stateUnlike(...given),
+    awaitChange: (...given) => api.awaitChange(...given),
     entries: (...given) => api.entries(...given),
     keys: (...given) => api.keys(...given),
     watch: (...given) => api.watch(...given),

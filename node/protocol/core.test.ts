@@ -91,29 +91,27 @@ describe('a node with nothing to do for a while', () => {
 
   it('beats half as often on a machine that has too much to do, too, and asks a cut member less often', () => {
     const node = new Node(1, ['p2p', 'http']);
-    node.lagMs = 1_000;
+    node.lagMs = 400;
     node.run(2_000);
-    node.beats.clear();
-    node.run(2_000);
-    expect(node.beats.get(node.peer(0))).toBe(2_000 / policy.restBeatMs);
+    expect(node.pace).toBe(policy.restBeatMs);
     expect(node.lastBeacon).toMatchObject({ isResting: true });
     node.mute = true;
     node.run(10_000);
     expect(node.core.mode().mode).toBe('HTTP');
     const polls = (): number => [...node.pollsAt.values()].reduce((sum, count) => sum + count, 0);
-    const strained = polls();
+    const before = polls();
     node.run(10_000);
-    const inTenSeconds = polls() - strained;
+    const inTenSeconds = polls() - before;
     expect(inTenSeconds).toBeGreaterThanOrEqual(5);
     node.lagMs = 0;
     node.run(10_000);
-    expect(polls() - strained - inTenSeconds).toBeGreaterThan(2 * inTenSeconds);
+    expect(polls() - before - inTenSeconds).toBeGreaterThan(2 * inTenSeconds);
   });
 
   it('gives up nobody for a silence that its own machine explains', () => {
     const node = new Node(1);
+    node.lagMs = 500;
     node.run(2_000);
-    node.lagMs = 650;
     node.mute = true;
     node.run(2_500);
     expect(node.states.map(({ to }) => to)).not.toContain('dead');
@@ -354,7 +352,7 @@ class Node {
   /** the members that each `persist` named */
   readonly kept: (readonly NodeId[])[] = [];
   lastBeatAt = 0;
-  /** how late its timers were */
+  /** how late its timers are */
   lagMs = 0;
   mute = false;
   isHttpMute = false;
@@ -437,7 +435,7 @@ class Node {
       }
       for (const peer of this.#answers.splice(0)) this.#answerPoll(peer);
       for (const [timer, at] of this.#alarms) {
-        if (at > this.#now) continue;
+        if (at + this.lagMs > this.#now) continue;
         this.#alarms.delete(timer);
         this.timers += 1;
         this.step({ type: 'timer', timer: timer as 'tick' });
@@ -446,7 +444,7 @@ class Node {
   }
 
   step(input: Input): void {
-    const now = { wallMs: this.wallMs, monotonicMs: this.#now, lagMs: this.lagMs };
+    const now = { wallMs: this.wallMs, monotonicMs: this.#now };
     for (const effect of this.core.step(input, now)) this.#perform(effect);
   }
 

@@ -433,6 +433,11 @@ export class Core implements ReadView {
     return this.#initialSync.told;
   }
 
+  /** The local health multiplier, 1 to 9. @param now ms, monotonic */
+  healthAt(now: number): number {
+    return this.#step.health.multiplierAt(now, this.#contact.cadence.dueAt);
+  }
+
   get isHealing(): boolean {
     return this.#reconciler.isHealing;
   }

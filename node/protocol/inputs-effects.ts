@@ -33,8 +33,6 @@ export interface Now {
   readonly wallMs: number;
   /** ms since some start; never goes back */
   readonly monotonicMs: number;
-  /** recent timer lag of this process, ms; absent: no lag */
-  readonly lagMs?: number;
   /** the store refuses writes, so all changes stay in memory; absent: it accepts them */
   readonly isStoreFailing?: boolean;
   /** how many other nodes the settings and DNS point to; matters only until the node has caught up. Absent: 0 */

@@ -4,29 +4,16 @@
  */
 import type { Effect, Now, TimerName } from './inputs-effects.ts';
 import type { LatticeEvent } from './events.ts';
-
-/** A guess: gossip crosses about ten members in a large lattice, and each may be as slow as this one. */
-const DOUBLING_SLOWNESS_MS = 40;
-const PATIENCE_TIMES_MAX = 16;
-/** On a saturated machine the lag of one process falls to nothing for a moment. A guess. */
-const HALF_LIFE_MS = 5_000;
+import { LocalHealth } from './local-health.ts';
 
 /** The time of the current step, and its effects so far. */
 export class Step {
-  readonly #usualLagMs: number;
+  readonly health = new LocalHealth();
   #now: Now = { wallMs: 0, monotonicMs: 0 };
   #effects: Effect[] = [];
-  #recentSlownessMs = 0;
-
-  /** @param usualLagMs timer lag above this means that the process is slow */
-  constructor(usualLagMs: number) {
-    this.#usualLagMs = usualLagMs;
-  }
 
   begin(now: Now): void {
-    const fading = this.#recentSlownessMs > 1 ? 2 ** ((this.now - now.monotonicMs) / HALF_LIFE_MS) : 0;
     this.#now = now;
-    this.#recentSlownessMs = Math.max(this.slownessMs, fading * this.#recentSlownessMs);
     this.#effects = [];
   }
 
@@ -47,11 +34,6 @@ export class Step {
     return this.#now.wallMs;
   }
 
-  /** How late this process's timers have fired lately, ms. */
-  get lagMs(): number {
-    return this.#now.lagMs ?? 0;
-  }
-
   get seeds(): number {
     return this.#now.seeds ?? 0;
   }
@@ -60,19 +42,9 @@ export class Step {
     return this.#now.isStoreFailing ?? false;
   }
 
-  /** How much slower this process is than one on a machine that is merely in full use, ms. */
-  get slownessMs(): number {
-    return Math.max(0, this.lagMs - this.#usualLagMs);
-  }
-
-  /** The same, but a peak fades slowly. */
-  get recentSlownessMs(): number {
-    return this.#recentSlownessMs;
-  }
-
-  /** A wait for other members, in ms, lengthened if this process was slow lately: they may share its machine. */
-  patienceMs(ms: number): number {
-    return ms * Math.min(PATIENCE_TIMES_MAX, 1 + this.#recentSlownessMs / DOUBLING_SLOWNESS_MS);
+  /** A timeout or a pause, multiplied by the local health multiplier. */
+  scaledMs(ms: number): number {
+    return ms * this.health.multiplier;
   }
 
   /** Adds an effect to the result of this step. */

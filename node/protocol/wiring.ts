@@ -64,7 +64,7 @@ export interface Modules {
 export function wireModules(modules: CoreModules, options: CoreOptions): Modules {
   const { self, rng } = modules;
   const { policy, aheadMaxMs, stateBytesMax: bytesMax = Infinity, storeBytesMax = Infinity } = options;
-  const step = new Step(policy.usualLagMs);
+  const step = new Step();
   const bodies = new Bodies(modules.bodies ?? null);
   const knowsOwnPast = (): boolean =>
     members.size > 0 && members.every((id) => reconciler.stableSerialOf(id) > 0);
@@ -157,9 +157,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       exchanges,
       reach,
       noteUnlike: (unlikeMs) => contact.noteUnlike(unlikeMs),
-      beatDelayMs: () => contact.cadence.delayMs,
-      pollDelayMs: () => contact.pollDelayMs,
-      stretch: () => (view.active === null ? 1 : step.patienceMs(1)),
+      dependsOnPolls: (author) => contact.dependsOnPolls(author),
       isNeighbour: (id) => contact.isNeighbour(id),
       isFullMesh: () => view.active === null,
       rttMs: (id, lung) => contact.health(id, lung).rttMs ?? 0,
@@ -262,7 +260,7 @@ function listenersIn(
       const hasBetter = better !== null && better !== lung;
       if (to === 'dead' || hasBetter) reconciler.giveUp(id, lung, 'lung_in_doubt');
       if (hasBetter && exchanges.abandonAck(id, lung)) gossip.askAgain(id, 'abandoned');
-      reconciler.startOver(id);
+      reconciler.startOver(id, from === 'dead' || from === 'unknown');
     },
     unassisted: (id) => wired().gossip.stopPushing(id),
     consider: (id) => wired().reconciler.consider(id),

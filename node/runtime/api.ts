@@ -38,6 +38,7 @@ import type { DatedEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LinkHealth } from '../protocol/contact/detector.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
+import { polledVector } from '../protocol/sync/gossip-progress.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof/proof-document.ts';
 
@@ -69,11 +70,11 @@ export interface ApiModules {
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
   readonly storage: { commitLog(): CommitLog | null };
-  readonly clock: Pick<Clock, 'after'>;
+  readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
 }
 
 /** A request waits this long for a catch-up: until a restarted node knows that it is alone, but below clients' 2 s. */
-const CATCH_UP_WAIT = { looks: 34, everyMs: 50 };
+const CATCH_UP_WAIT = { limitMs: 1_700, everyMs: 50 };
 
 /** The `LatticeApi` of a running node. That interface documents each call. */
 export class Api implements LatticeApi {
@@ -121,8 +122,9 @@ export class Api implements LatticeApi {
   async caughtUp(need: Need): Promise<void> {
     const { storeRepair, clock } = this.#modules;
     storeRepair.assertOver();
-    for (let left = CATCH_UP_WAIT.looks; !this.#knows(need); left -= 1) {
-      if (left === 0) throw new NodeCatchingUpError();
+    const deadline = clock.monotonicMs() + CATCH_UP_WAIT.limitMs;
+    while (!this.#knows(need)) {
+      if (clock.monotonicMs() >= deadline) throw new NodeCatchingUpError();
       await new Promise<void>((resolve) => clock.after(CATCH_UP_WAIT.everyMs, resolve));
     }
   }
@@ -193,16 +195,12 @@ export class Api implements LatticeApi {
     return this.#modules.storage.commitLog();
   }
 
-  async state(): Promise<StateSummary> {
+  async state(hasVector = false): Promise<StateSummary> {
     const { state } = this.#modules.core;
-    const seen = { root: state.root(), size: state.size(), log: state.log.end };
+    const vector = hasVector ? polledVector(state.vector) : null;
+    const seen = { root: state.root(), size: state.size(), log: state.log.end, vector };
     const { driver } = this.#modules;
     return (await driver.settled()) ? seen : { ...driver.durableState, log: null };
-  }
-
-  async stateUnlike(root: string, waitMs: number, signal: AbortSignal): Promise<StateSummary> {
-    if (waitMs > 0 && this.#modules.core.state.root() === root) await this.#changeOf(root, waitMs, signal);
-    return this.state();
   }
 
   async entries(listed: Listed, limit: number, bytesMax: number): ReturnType<LatticeApi['entries']> {
@@ -301,9 +299,9 @@ export class Api implements LatticeApi {
     return this.#modules.identity.sign(bytes);
   }
 
-  /** Resolves when the root differs from `root`, when the time is over, or when the request is aborted. */
-  async #changeOf(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
+  async awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
     const { driver, core } = this.#modules;
+    if (core.state.root() !== root) return;
     await new Promise<void>((resolve) => {
       const end = (): void => {
         unsubscribe();

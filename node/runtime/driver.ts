@@ -139,7 +139,6 @@ export class Driver {
     return {
       wallMs: clock.wallMs(),
       monotonicMs: clock.monotonicMs(),
-      lagMs: clock.lagMs?.() ?? 0,
       isStoreFailing: this.failure !== null,
       seeds: this.#modules.seeds?.() ?? 0,
     };

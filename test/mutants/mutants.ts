@@ -189,8 +189,8 @@ export const MUTANTS: readonly Mutant[] = [
   { name: 'merges nothing that a session brings', ...mergesNoAnswer, seedsMax: 10, broken: ['P2', 'P4'] },
   {
     name: 'accuses others after its own stall',
-    point: 'attentive-time',
-    code: () => 'this.#attentiveMs += Math.max(0, now - this.#lastNow);',
+    point: 'scaled-time',
+    code: () => 'this.#scaledNow += now - lastAt;',
     seedsMax: 10,
     broken: ['P3'],
   },

@@ -139,7 +139,7 @@ describe('the scrub', () => {
         return key;
       },
     };
-    const step = new Step(0);
+    const step = new Step();
     const scrub = new Scrub({ step, records, bodies }, UPKEEP_DEFAULTS);
     let count = 0;
     const add = (length: number, bytes: number, text = 'value') =>

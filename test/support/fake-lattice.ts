@@ -142,8 +142,8 @@ export class FakeLattice implements LatticeApi {
     return { root: this.root(), size: this.values.size, log: null };
   }
 
-  async stateUnlike(root: string, waitMs: number, signal: AbortSignal): ReturnType<LatticeApi['state']> {
-    if (this.root() !== root || signal.aborted) return this.state();
+  async awaitChange(root: string, waitMs: number, signal: AbortSignal): Promise<void> {
+    if (this.root() !== root || signal.aborted) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     const timer = setTimeout(resolve, waitMs);
     signal.addEventListener('abort', () => resolve(), { once: true });
@@ -153,7 +153,6 @@ export class FakeLattice implements LatticeApi {
     this.waiting -= 1;
     clearTimeout(timer);
     this.#wakers.delete(resolve);
-    return this.state();
   }
 
   async entries(listed: Listed, limit: number, bytesMax: number): ReturnType<LatticeApi['entries']> {

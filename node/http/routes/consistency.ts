@@ -10,8 +10,8 @@ import { HttpProblem } from '../../errors.ts';
 import type { LatticeApi, Span } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 
-/** The pauses double from 1 ms up to this one, 511 ms in all: five times the budget of gossip. */
-const PAUSE_MS_MAX = 256;
+/** Five times the budget of gossip. */
+const SESSION_WAIT_MS = 500;
 const SESSION = /^(\w{1,64}(\.\d{1,16}){3}(, ?(?!$)|$)){1,64}$/;
 /** nginx accepts 4 KiB of headers in an answer. */
 const SPANS_SENT_MAX = 32;
@@ -64,13 +64,14 @@ function parseSession(header: string): readonly Span[] {
 }
 
 async function awaitSpans(api: LatticeApi, spans: readonly Span[]): Promise<void> {
+  const deadline = performance.now() + SESSION_WAIT_MS;
   for (let pauseMs = 1; ; pauseMs *= 2) {
     const missing = spans.find((span) => !api.hasSpan(span));
     if (missing === undefined) return;
-    if (pauseMs > PAUSE_MS_MAX) {
+    if (performance.now() >= deadline) {
       const detail = `Your earlier write at ${missing.author} has not reached this node. Retry, or use another node.`;
       throw new HttpProblem('behind-session', detail, NOT_DONE);
     }
-    await sleep(pauseMs);
+    await sleep(Math.min(pauseMs, Math.ceil(deadline - performance.now())));
   }
 }

@@ -1,6 +1,6 @@
 /** The context that every group of routes receives, and the router that it starts from. */
 import type { IncomingMessage } from 'node:http';
-import { Router } from 'express';
+import { Router, type Response } from 'express';
 import type { LatticeApi, OperatorAction } from '../../ports.ts';
 import type { Admission } from '../admission/admission.ts';
 import type { IdempotencyOptions } from './idempotency-cache.ts';
@@ -11,6 +11,8 @@ export interface RouteContext extends WriterCheck, ReaderCheck {
   readonly api: LatticeApi;
   readonly admission: Admission;
   readonly metricsText: () => Promise<string>;
+  /** whether this answer goes to a member */
+  readonly isForMember: (response: Response) => boolean;
   /** records an operator's action in the audit log */
   readonly audit: (
     request: IncomingMessage,

@@ -7,6 +7,8 @@ import { parseQuery } from '../request/query.ts';
 import type { RouteContext } from './context.ts';
 import { StateQuery } from '../schemas.ts';
 import type { StateResponse } from '../schemas.ts';
+import { ByteWriter } from '../../protocol/codec.ts';
+import type { NodeId } from '../../protocol/ids.ts';
 import { signRoot } from '../../protocol/state/proof/proof-document.ts';
 import { writeStateNote } from '../../protocol/state/proof/state-note.ts';
 import type { StateSummary } from '../../ports.ts';
@@ -14,6 +16,7 @@ import type { StateSummary } from '../../ports.ts';
 /** The handler of `GET /api/lattice/state`. */
 export function stateHandler(context: RouteContext): RequestHandler {
   const { api, admission, limits } = context;
+  let peerId: NodeId | undefined;
 
   return async (request, response) => {
     const query = parseQuery(request, StateQuery);
@@ -36,23 +39,25 @@ export function stateHandler(context: RouteContext): RequestHandler {
     hasNote: boolean,
   ): Promise<void> {
     const known = ifNoneMatch(request);
-    let state = await api.state();
+    const isForMember = context.isForMember(response);
+    let state = await api.state(isForMember);
     const hold = Math.min(waitMs, limits.waitMaxMs);
     if (
       hold > 0 &&
       (known === null || includes(known, state.root)) &&
       admission.tryHold('longPolls', response)
     ) {
-      state = await park(response, state.root, hold);
+      await park(response, state.root, hold);
+      state = await api.state(isForMember);
     }
     if (response.destroyed) return;
     response.set({ ETag: etag(state.root), 'Cache-Control': 'no-cache' });
     if (includes(known, state.root)) response.status(304).end();
-    else response.json(signedState(state, hasNote));
+    else response.json({ ...signedState(state, hasNote), ...vectorField(state) });
   }
 
   /** Waits for another root. Ends early when the client disconnects or the server closes. */
-  async function park(response: Response, root: string, waitMs: number): ReturnType<typeof api.state> {
+  async function park(response: Response, root: string, waitMs: number): Promise<void> {
     const gone = new AbortController();
     const leave = (): void => gone.abort();
     const signal = AbortSignal.any([gone.signal, context.closing]);
@@ -61,10 +66,7 @@ export function stateHandler(context: RouteContext): RequestHandler {
     if (response.socket?.readableEnded === true) leave();
     response.socket?.once('end', leave);
     try {
-      return await api.stateUnlike(root, waitMs, signal);
-    } catch (error) {
-      if (signal.aborted) return await api.state();
-      throw error;
+      await api.awaitChange(root, waitMs, signal);
     } finally {
       response.off('close', leave);
       response.socket?.off('end', leave);
@@ -73,7 +75,7 @@ export function stateHandler(context: RouteContext): RequestHandler {
 
   function signedState(state: StateSummary, hasNote: boolean): StateResponse {
     const timestamp = Date.now();
-    const peerId = api.status().peerId;
+    peerId ??= api.status().peerId;
     const signer = { id: peerId, sign: (bytes: Uint8Array) => api.sign(bytes) };
     const { signature } = signRoot(state.root, timestamp, signer);
     return {
@@ -87,4 +89,11 @@ export function stateHandler(context: RouteContext): RequestHandler {
       ...(hasNote ? { note: writeStateNote({ ...state, timestamp }, signer) } : {}),
     };
   }
+}
+
+/** From our version vector, a member sees that the records which it lacks are on their way. */
+function vectorField({ vector }: StateSummary): { readonly vector?: string } {
+  return vector
+    ? { vector: Buffer.from(vector.write(new ByteWriter(Infinity)).finish()).toString('base64') }
+    : {};
 }

@@ -18,7 +18,7 @@ import {
 import type { NodeId } from '../../protocol/ids.ts';
 import type { SizeFailure } from '../../protocol/sync/page-size.ts';
 import { ConcurrencyLimit } from '../concurrency-limit.ts';
-import { atOnce, CALM, type Strain } from '../overload.ts';
+import { atOnce, type Health } from '../overload.ts';
 import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './client/answers.ts';
 import { pollState } from './client/poll.ts';
 import { EndpointRegistry, TAG } from './client/endpoint-registry.ts';
@@ -40,6 +40,8 @@ export interface HttpLungModules {
   readonly self: NodeId;
   readonly keys: () => MemberKeys;
   readonly clock: Clock;
+  /** absent: always 1 */
+  readonly health?: Health;
   readonly logger: Logger;
   /**
    * counts the bytes that this side asks and receives, headers included. The member check counts what this node answers
@@ -77,15 +79,15 @@ export class HttpLung implements Lung {
   constructor(modules: HttpLungModules, options: HttpLungOptions) {
     const { urls, proxies = { http: null, https: null, exempt: [] }, ...given } = options;
     const tuning = { ...HTTP_LUNG_DEFAULTS, ...given };
-    const strain = (): Strain => ({ ...CALM, lagMs: modules.clock.lagMs?.() ?? 0 });
-    const limit = new ConcurrencyLimit(() => atOnce(PROBES_AT_ONCE, strain()));
+    const { health = () => 1 } = modules;
+    const limit = new ConcurrencyLimit(() => atOnce(PROBES_AT_ONCE, health()));
     this.#modules = modules;
     this.#answerMs = tuning.answerMs;
     this.#client = new MemberClient({
       onBytes: () => undefined,
       ...modules,
       portFor: (url) => this.#portFor(url),
-      strain,
+      health,
     });
     this.#askLimited = (endpoint, call) => limit.run(() => this.#client.call(endpoint, call));
     const { self, clock, logger, duplicateIds } = modules;

@@ -73,7 +73,7 @@ export const HTTP_LUNG_DEFAULTS: HttpLungTuning = {
 };
 
 /**
- * Limit on concurrent probes and other low-priority requests when the node is not strained. A guess: 64 silent hosts
+ * Limit on concurrent probes and other low-priority requests when the node is not overloaded. A guess: 64 silent hosts
  * delay the others by a second.
  */
 export const PROBES_AT_ONCE = 64;

@@ -80,7 +80,7 @@ export interface P2pTuning {
   /** upper limit of that time, ms. Default 3000: several handshakes */
   readonly gossipTimeoutMaxMs: number;
   /**
-   * ms to open a stream. Default 3000: a strained machine took more than 1000. gossipsub opens its streams one after
+   * ms to open a stream. Default 3000: a overloaded machine took more than 1000. gossipsub opens its streams one after
    * another, so a silent peer delays the next one for this long
    */
   readonly streamTimeoutMs: number;

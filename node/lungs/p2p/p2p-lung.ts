@@ -36,7 +36,7 @@ import { Gate } from './links/gate.ts';
 import { Gossip } from './streams/gossip.ts';
 import { LastSeen } from './links/last-seen.ts';
 import { Links } from './links/links.ts';
-import { atOnce, scaledTimeoutMs, SlowAnswers, type Strain } from '../overload.ts';
+import { atOnce, scaledMs, type Health } from '../overload.ts';
 import type { P2pTuning, P2pOptions, P2pSettings } from './options.ts';
 import { HANDSHAKE_TURN_MS, P2P_DEFAULTS } from './options.ts';
 import { answerMtuProbes, logMtuFailures, probeMtu } from './links/mtu-probe.ts';
@@ -52,6 +52,8 @@ export interface P2pModules {
   readonly identity: Identity;
   readonly logger: Logger;
   readonly clock: Clock;
+  /** absent: always 1 */
+  readonly health?: Health;
   /** in [0, 1) */
   readonly rng: () => number;
   /**
@@ -87,6 +89,7 @@ interface Running {
 export class P2pLung implements Lung {
   readonly name = 'p2p';
   readonly #modules: P2pModules;
+  readonly #health: Health;
   readonly #options: P2pOptions;
   readonly #book: AddressBook;
   readonly #view: ActiveView;
@@ -94,7 +97,6 @@ export class P2pLung implements Lung {
   readonly #stop = new AbortController();
   readonly #lastSeen: LastSeen;
   readonly #handshakeFailures: HandshakeFailures;
-  readonly #answers = new SlowAnswers();
   readonly #handshakes: HandshakeLimiter;
   #sink: LungSink | null = null;
   /** set before the rest runs, because peers may connect while libp2p starts */
@@ -106,6 +108,7 @@ export class P2pLung implements Lung {
 
   constructor(modules: P2pModules, options: P2pSettings & Partial<P2pTuning>) {
     this.#modules = modules;
+    this.#health = modules.health ?? (() => 1);
     this.#options = { ...P2P_DEFAULTS, ...options };
     const emit = (event: LungEvent): void => this.#emit(event);
     this.#handshakeFailures = new HandshakeFailures(modules.clock, emit);
@@ -116,8 +119,7 @@ export class P2pLung implements Lung {
       isConnected: (peer) => this.#links?.isConnected(peer) ?? false,
     });
     const { identity, clock, rng, onWanted = () => undefined } = modules;
-    const strain = (): Strain => this.#strain();
-    this.#view = new ActiveView({ clock, strain, onWanted });
+    this.#view = new ActiveView({ clock, health: this.#health, onWanted });
     const ownEndpoints = (): readonly string[] =>
       this.listenMultiaddrs().flatMap((address) => parseAddress(address)?.endpoint ?? []);
     this.#book = new AddressBook(
@@ -130,8 +132,8 @@ export class P2pLung implements Lung {
     for (const address of this.#options.bootstrap) this.#add(address, 'configured');
     this.#handshakes = new HandshakeLimiter({
       clock: modules.clock,
-      atOnce: () => atOnce(this.#options.dialsMax, this.#strain()),
-      turnMs: () => scaledTimeoutMs(HANDSHAKE_TURN_MS, this.#strain()),
+      atOnce: () => atOnce(this.#options.dialsMax, this.#health()),
+      turnMs: () => scaledMs(HANDSHAKE_TURN_MS, this.#health()),
       silentMax: this.#options.connectionsMax,
     });
     this.#gate = new Gate(
@@ -148,7 +150,7 @@ export class P2pLung implements Lung {
       {
         raceMs: this.#options.dialTimeoutsMs[0] * 2,
         aliveMs: this.#options.aliveMs,
-        stretched: (ms) => scaledTimeoutMs(ms, this.#strain()),
+        stretched: (ms) => scaledMs(ms, this.#health()),
       },
     );
   }
@@ -205,7 +207,7 @@ export class P2pLung implements Lung {
           this.#count('out', 'exchange', effect.bytes.length);
           void running.exchanges.ask({
             ...effect,
-            timeoutMs: scaledTimeoutMs(effect.timeoutMs, this.#strain()),
+            timeoutMs: scaledMs(effect.timeoutMs, this.#health()),
           });
         }
         return;
@@ -296,7 +298,7 @@ export class P2pLung implements Lung {
         onGone: (peer) => this.#gone(peer),
         probeMtu,
         onMtuFailures: (peer, times) => logMtuFailures(this.#modules.logger, peer, times),
-        strain: () => this.#strain(),
+        health: this.#health,
         isOutsider: (peer) => this.#modules.isOutsider?.(peer) ?? false,
       },
       this.#options,
@@ -344,7 +346,7 @@ export class P2pLung implements Lung {
       stop: this.#stop.signal,
       onHandshake: ({ peer }) => beats.repeat(peer),
       handshakeFailures: this.#handshakeFailures,
-      strain: () => this.#strain(),
+      health: this.#health,
     };
     const dialer = new Dialer(
       {
@@ -352,11 +354,10 @@ export class P2pLung implements Lung {
         logger: this.#modules.logger,
         book: this.#book,
         dial: (...dial) => dialOnce(dialling, this.#options, ...dial),
-        onAnswered: (answeredMs) => this.#answers.saw(answeredMs, clock.monotonicMs()),
         connected: (peer) => links.isConnected(peer),
         becoming: () => links.becoming + this.#handshakes.underWay,
         links: () => links.upCount,
-        strain: () => this.#strain(),
+        health: this.#health,
       },
       this.#options,
     );
@@ -418,7 +419,7 @@ export class P2pLung implements Lung {
 
   /** The network may have healed. Dials this peer soon, or all peers with null. */
   #hurry(peer: NodeId | null): void {
-    this.#book.hurry(peer, this.#modules.clock.monotonicMs(), this.#strain());
+    this.#book.hurry(peer, this.#modules.clock.monotonicMs(), this.#health());
   }
 
   #publish(running: Running | null, bytes: Uint8Array): void {
@@ -468,11 +469,6 @@ export class P2pLung implements Lung {
 
   #refused(peer: string, reason: string): void {
     this.#emit({ type: 'refused', peer: isNodeId(peer) ? peer : null, what: 'message', reason });
-  }
-
-  #strain(): Strain {
-    const { clock } = this.#modules;
-    return { lagMs: clock.lagMs?.() ?? 0, answerMs: this.#answers.ms(clock.monotonicMs()) };
   }
 
   #count(direction: 'in' | 'out', kind: TrafficKind, bytes: number): void {

@@ -5,6 +5,7 @@
  * a wake-up costs an idle node more than the work done in it.
  */
 import type { SyncMode } from '../events.ts';
+import { OVERLOADED } from '../local-health.ts';
 import type { Step } from '../step.ts';
 import type { ContactOptions } from './options.ts';
 
@@ -26,7 +27,7 @@ export class Cadence {
   #activeAt = 0;
   /** interval until the next heartbeat */
   #beatMs: number;
-  #beatAt = 0;
+  #beatAt = Infinity;
   /** null: the next tick comes with the next heartbeat */
   #tickAt: number | null = null;
   /** the next tick only looks for members that are still silent by then */
@@ -56,11 +57,6 @@ export class Cadence {
   /** Heartbeats are further apart than usual. */
   get isSlow(): boolean {
     return this.#beatMs > this.#options.beatMs;
-  }
-
-  /** How much further apart than usual they are. */
-  get delayMs(): number {
-    return this.#beatMs - this.#options.beatMs;
   }
 
   /** Nothing has happened for a while, and the mode is P2P. */
@@ -139,7 +135,7 @@ export class Cadence {
   }
 
   get #staysSlow(): boolean {
-    return this.#modules.step.slownessMs > 0 || this.#modules.isLarge();
+    return this.#modules.step.health.multiplier >= OVERLOADED || this.#modules.isLarge();
   }
 
   #setBeat(afterMs: number): void {

@@ -14,7 +14,7 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import { Cadence } from './cadence.ts';
 import { FailureDetector, type LinkHealth, type Transition } from './detector.ts';
-import { GUEST_SLOWNESS, type ContactOptions, type DetectorOptions } from './options.ts';
+import type { ContactOptions, DetectorOptions } from './options.ts';
 import { Peers } from './peers.ts';
 import { Members, type MembersOptions } from './members.ts';
 import { Polls } from './polls.ts';
@@ -68,7 +68,7 @@ export class Contact {
   constructor(modules: ContactModules, options: ContactOptions & MembersOptions, detection: DetectorOptions) {
     const { step, self, rng, mode, root, zoneOf } = modules;
     const peers = this.#peers;
-    const detector = new FailureDetector(peers, { ...options, ...detection });
+    const detector = new FailureDetector(peers, step.health, { ...options, ...detection });
     const members = new Members(options);
     const reach = new Reachability({ step, peers, detector, mode });
     const view = new PartialView(
@@ -87,7 +87,8 @@ export class Contact {
       { step, mode, nextDoubtMs: () => detector.nextDoubtMs, isLarge: () => view.active !== null },
       options,
     );
-    const delayMs = (): number => this.pollDelayMs;
+    const delayMs = (): number =>
+      [...peers.ids()].some((id) => this.dependsOnPolls(id)) ? 0 : options.pushedDelayMs;
     this.#polls = new Polls({ step, rng, peers, detector, watch, reach, root, delayMs }, options);
   }
 
@@ -123,13 +124,9 @@ export class Contact {
 
   /** Once at the start of every step. */
   advance(): void {
-    const { now, slownessMs, recentSlownessMs } = this.#modules.step;
+    const { now, health } = this.#modules.step;
+    health.advance(now, this.cadence.dueAt);
     this.members.advance(now);
-    // Every peer wrongly declared dead costs two handshakes, and many nodes that share a machine cannot afford them.
-    this.#detector.setSlowness(this.view.active === null ? slownessMs : recentSlownessMs);
-    // Steps are far apart in a large cluster. A stall may have begun right after the last one.
-    const wasStalled = this.view.active !== null && now - this.cadence.dueAt > this.#options.usualLagMs;
-    this.#detector.advance(now, wasStalled ? -Infinity : this.cadence.dueAt);
   }
 
   /** Registers a member; does nothing if it is known. */
@@ -263,14 +260,9 @@ export class Contact {
     if (!this.#hasNonNeighbours || unlikeMs > 2 * this.#options.restBeatMs) this.cadence.requestTick();
   }
 
-  /**
-   * How much later than usual polls report a new root, in ms. There is no delay if this node may depend on them: when
-   * nobody sends it records, or when some member's records have to be relayed.
-   */
-  get pollDelayMs(): number {
-    if (this.#hasNonNeighbours || !this.#modules.isFed()) return 0;
-    for (const id of this.#peers.ids()) if (!this.reach.mayAnswer(id)) return 0;
-    return this.#options.pushedDelayMs;
+  /** Whether this author's records may reach us only because we poll: it is out of reach, or nobody pushes to us. */
+  dependsOnPolls(author: NodeId): boolean {
+    return this.#hasNonNeighbours || !this.#modules.isFed() || !this.reach.mayAnswer(author);
   }
 
   get #hasNonNeighbours(): boolean {
@@ -290,7 +282,7 @@ export class Contact {
       this.#serve(id);
     }
     const { nonNeighbourTurns, restBeatMs } = this.#options;
-    this.#detector.setPatience({
+    this.#detector.setNonNeighbourGrace({
       p2p: nonNeighbourTurns * this.#watch.nonNeighbourCount * restBeatMs,
       http: nonNeighbourTurns * this.#polls.nonNeighbourPollMs,
     });
@@ -300,15 +292,13 @@ export class Contact {
   /** Looks after one member's links and polls. @returns false: it is gone, and forgotten */
   lookAt(id: NodeId): boolean {
     const { step } = this.#modules;
-    if (this.#detector.isMute(id, step.now, step.slownessMs)) this.#reset(id);
+    if (this.#detector.isMute(id, step.now)) this.#reset(id);
     this.#polls.replaceLost(id);
     // A lung does not report a member twice, so a member that still has a link must not be forgotten. The view
     // remembers the URL of a guest.
     const isGuest = this.#watch.isGuest(id);
     const isLinked = this.#peers.isUp(id, 'p2p') || (!isGuest && this.#peers.isUp(id, 'http'));
-    const limitMs = isGuest
-      ? this.#options.guestMs + GUEST_SLOWNESS * step.slownessMs
-      : this.#options.forgetMs;
+    const limitMs = isGuest ? step.scaledMs(this.#options.guestMs) : this.#options.forgetMs;
     if (isLinked || this.#peers.silentMs(id, step.now) <= limitMs) return true;
     this.#forget(id);
     return false;

@@ -1,4 +1,5 @@
 import type { NodeId } from '../ids.ts';
+import { LocalHealth } from '../local-health.ts';
 import { FailureDetector } from './detector.ts';
 import { Peers } from './peers.ts';
 
@@ -9,12 +10,16 @@ const OPTIONS = {
   restingSuspectMs: 700,
   httpFreshMs: 3_000,
   httpWarmMs: 25_000,
-  attentiveStepMs: 400,
   beatMs: 250,
   restBeatMs: 500,
   overdueBeats: 1.5,
   muteBeats: 8,
 };
+
+let local: LocalHealth;
+beforeEach(() => {
+  local = new LocalHealth();
+});
 
 describe('the detector over P2P', () => {
   it('knows nothing of a peer that was never heard', () => {
@@ -45,11 +50,12 @@ describe('the detector over P2P', () => {
     const peers = new Peers();
     peers.meet(PEER, 0);
     peers.up(PEER, 'p2p', 0);
-    const detector = new FailureDetector(peers, OPTIONS);
-    expect([2_000, 2_001].map((now) => detector.isMute(PEER, now, 0))).toEqual([false, true]);
-    expect(detector.isMute(PEER, 2_001, 100)).toBe(false);
+    const detector = new FailureDetector(peers, local, OPTIONS);
+    expect([2_000, 2_001].map((now) => detector.isMute(PEER, now))).toEqual([false, true]);
+    local.advance(2_001, 1_901);
+    expect(detector.isMute(PEER, 2_001)).toBe(false);
     detector.heard(PEER, 'p2p', 2_001, null);
-    expect(detector.isMute(PEER, 2_002, 0)).toBe(false);
+    expect(detector.isMute(PEER, 9_000)).toBe(false);
   });
 
   it('counts a suspect as reached, and any word clears the suspicion', () => {
@@ -62,7 +68,7 @@ describe('the detector over P2P', () => {
   it('counts a member that was forgotten no more, and again once it is heard', () => {
     const peers = new Peers();
     for (const id of [PEER, 'other' as NodeId]) peers.meet(id, 0);
-    const detector = new FailureDetector(peers, OPTIONS);
+    const detector = new FailureDetector(peers, local, OPTIONS);
     detector.heard(PEER, 'p2p', 0, 1);
     detector.heard('other' as NodeId, 'p2p', 0, 1);
     detector.heard(PEER, 'http', 0, 1);
@@ -75,37 +81,25 @@ describe('the detector over P2P', () => {
     expect(detector.reached('p2p')).toBe(2);
   });
 
-  it('waits four times as much longer as this process is slower than usual, and no longer than that lasts', () => {
+  it('waits twice as long while its timers are 200 ms late', () => {
     const detector = heardAt(0);
-    detector.setSlowness(300);
-    expect(silence(detector, 0, 2_300, 100)).toMatchObject([
-      { at: 1_800, to: 'suspect' },
-      { at: 2_200, to: 'dead' },
+    const seen = Array.from({ length: 10 }, (_, turn) => {
+      const at = 250 * (turn + 1);
+      local.advance(at, at - 200);
+      return detector.sweep().map(({ to }) => ({ at, to }));
+    });
+    expect(seen.flat()).toEqual([
+      { at: 1_250, to: 'suspect' },
+      { at: 2_000, to: 'dead' },
     ]);
-    detector.heard(PEER, 'p2p', 2_300, null);
-    expect(detector.nextDoubtMs).toBe(1_800);
-    detector.setSlowness(0);
-    expect(detector.nextDoubtMs).toBe(600);
   });
 
-  it('does not accuse a peer of our own stall', () => {
+  it('does not accuse a peer of our own stall, but notices its silence afterwards', () => {
     const detector = heardAt(0);
-    detector.advance(5_000);
+    local.advance(60_000, 100);
     expect(detector.sweep()).toEqual([]);
-    detector.advance(5_100);
-    expect(detector.sweep()).toEqual([]);
-    expect(silence(detector, 5_100, 6_000, 100).map(({ to }) => to)).toEqual(['suspect', 'dead']);
-  });
-
-  it('counts the time that it meant to sleep, and not what came on top', () => {
-    const detector = heardAt(0);
-    detector.advance(500, 500);
-    detector.heard(PEER, 'p2p', 500, null);
-    detector.advance(1_000, 1_000);
-    expect(detector.nextDoubtMs).toBe(OPTIONS.suspectMs - 500);
-    detector.advance(9_000, 1_100);
-    expect(detector.sweep().map(({ to }) => to)).toEqual(['suspect']);
-    expect(silence(detector, 9_000, 9_300, 100).map(({ to }) => to)).toEqual(['dead']);
+    expect(silence(detector, 60_000, 61_000, 100)).toEqual([]);
+    expect(silence(detector, 61_000, 65_000, 100).map(({ to }) => to)).toEqual(['suspect', 'dead']);
   });
 
   it('takes a closed connection for certain at once', () => {
@@ -118,7 +112,7 @@ describe('the detector over P2P', () => {
 describe('the detector over HTTP', () => {
   it('keeps warm evidence for 25 s, and asks for fresh evidence where gossip does not reach', () => {
     const detector = newDetector();
-    detector.advance(0);
+    local.advance(0, 0);
     detector.heard(PEER, 'http', 0, null);
     expect(silence(detector, 0, 10_000, 100)).toEqual([]);
     detector.setEager(PEER, true);
@@ -129,7 +123,7 @@ describe('the detector over HTTP', () => {
 
   it('doubts a member that gossip does not reach as soon as a question has stayed without a word', () => {
     const detector = newDetector();
-    detector.advance(0);
+    local.advance(0, 0);
     detector.heard(PEER, 'http', 0, 10);
     detector.setEager(PEER, true);
     detector.asked(PEER, 0);
@@ -143,18 +137,18 @@ describe('the detector over HTTP', () => {
 
   it('counts from the oldest question without a word, and gives a far member three round trips', () => {
     const detector = newDetector();
-    detector.advance(0);
+    local.advance(0, 0);
     detector.heard(PEER, 'http', 0, 300);
     detector.setEager(PEER, true);
     detector.asked(PEER, 0);
-    detector.advance(100);
+    local.advance(100, 100);
     detector.asked(PEER, 1_000);
     expect(silence(detector, 100, 2_000, 100)).toMatchObject([{ at: 900, to: 'suspect' }]);
   });
 
   it('gives a near member no more time because one answer took long', () => {
     const detector = newDetector();
-    detector.advance(0);
+    local.advance(0, 0);
     detector.heard(PEER, 'http', 0, 4);
     detector.heard(PEER, 'http', 0, 700);
     expect(detector.health(PEER, 'http').rttMs).toBe(700);
@@ -165,7 +159,7 @@ describe('the detector over HTTP', () => {
 
   it('asks no more of one that is only kept warm', () => {
     const detector = newDetector();
-    detector.advance(0);
+    local.advance(0, 0);
     detector.heard(PEER, 'http', 0, null);
     detector.asked(PEER, 0);
     expect(silence(detector, 0, 2_000, 100)).toEqual([]);
@@ -173,9 +167,9 @@ describe('the detector over HTTP', () => {
 
   it('counts a new neighbour that gossip has not reached only if it was heard of late', () => {
     const detector = newDetector();
-    detector.advance(0);
+    local.advance(0, 0);
     detector.setWatched(PEER, false);
-    detector.setPatience({ p2p: 60_000, http: 60_000 });
+    detector.setNonNeighbourGrace({ p2p: 60_000, http: 60_000 });
     detector.heard(PEER, 'p2p', 0, null);
     detector.heard(PEER, 'http', 0, null);
     silence(detector, 0, 12_000, 100);
@@ -204,12 +198,12 @@ describe('the detector over HTTP', () => {
 function newDetector(): FailureDetector {
   const peers = new Peers();
   peers.meet(PEER, 0);
-  return new FailureDetector(peers, OPTIONS);
+  return new FailureDetector(peers, local, OPTIONS);
 }
 
 function heardAt(now: number): FailureDetector {
   const detector = newDetector();
-  detector.advance(now);
+  local.advance(now, now);
   detector.heard(PEER, 'p2p', now, null);
   return detector;
 }
@@ -218,7 +212,7 @@ function heardAt(now: number): FailureDetector {
 function silence(detector: FailureDetector, from: number, to: number, step: number) {
   const seen: { at: number; to: string }[] = [];
   for (let now = from + step; now <= to; now += step) {
-    detector.advance(now);
+    local.advance(now, now);
     for (const transition of detector.sweep()) seen.push({ at: now, ...transition });
   }
   return seen;

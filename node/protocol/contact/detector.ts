@@ -4,21 +4,17 @@
  * It is the only module that judges silence on a link. Others ask it: which lung serves a member (reach.ts), which
  * connection to reset (contact.ts), and whom to accuse in a large cluster (members/suspicions.ts).
  *
- * Silence is measured in *attentive* time, which stands still while this process is stalled (a garbage collection, a
- * saturated machine, SIGSTOP). So our own slowness never makes a peer suspect. This is Lifeguard's local health
- * awareness, reduced to the one signal that a single-threaded process has: how late its own tick came.
+ * Silence is measured on the clock of local-health.ts, so our own slowness never makes a peer suspect.
  *
- * @see Dadgar, Phillips, Currey: Lifeguard, DSN 2018 (arXiv:1707.00788)
  * @see Hayashibara et al. 2004 for accrual detectors, which fixed heartbeat intervals do not need
  */
 import type { LinkState, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
+import type { LocalHealth } from '../local-health.ts';
 import {
   FAILURES_TO_DEAD,
-  PATIENCE_OF_SLOWNESS,
   ROUND_TRIPS_FOR_AN_ANSWER,
   ROUND_TRIPS_KEPT,
-  USUALLY_LATE_MS,
   type ContactOptions,
   type DetectorOptions,
 } from './options.ts';
@@ -40,8 +36,8 @@ export interface LinkHealth {
   readonly rttMs: number | null;
 }
 
-/** How much longer than a neighbour another member may be silent, in ms of attentive time. */
-export interface NonNeighbourPatience {
+/** How much longer than a neighbour another member may be silent, in ms. */
+export interface NonNeighbourGrace {
   readonly p2p: number;
   readonly http: number;
 }
@@ -56,46 +52,19 @@ const NEVER: LinkHealth = { state: 'unknown', heardAt: null, rttMs: null };
 export class FailureDetector {
   readonly #options: Options;
   readonly #peers: Peers;
+  readonly #local: LocalHealth;
   readonly #reached: Record<LungName, number> = { p2p: 0, http: 0 };
   #linkCount = 0;
-  #attentiveMs = 0;
-  #lastNow: number | null = null;
   /** some member is or was not a neighbour, so `reached` must look at the age of evidence as well */
   #hasNonNeighbours = false;
-  #patience: NonNeighbourPatience = { p2p: 0, http: 0 };
-  /** all windows are longer than configured by this, ms */
-  #grantMs = 0;
+  #grace: NonNeighbourGrace = { p2p: 0, http: 0 };
 
   /** @param peers evidence about a peer that is not in this table is ignored */
-  constructor(peers: Peers, options: Options) {
+  constructor(peers: Peers, local: LocalHealth, options: Options) {
+    this.#local = local;
     this.#peers = peers;
     // mutation point: suspicion-time
     this.#options = options;
-  }
-
-  /**
-   * Moves attentive time on; once at the start of every step.
-   *
-   * @param now ms, monotonic
-   * @param dueAt when this step was due at the latest, ms monotonic: sleeping until then counts as attentive time.
-   *   Default: nothing was due
-   */
-  advance(now: number, dueAt = -Infinity): void {
-    if (this.#lastNow !== null) {
-      const { attentiveStepMs } = this.#options;
-      const stepMs = Math.max(attentiveStepMs, dueAt - this.#lastNow + USUALLY_LATE_MS);
-      // mutation point: attentive-time
-      this.#attentiveMs += Math.min(Math.max(0, now - this.#lastNow), stepMs);
-    }
-    this.#lastNow = now;
-  }
-
-  /**
-   * How much slower this process is than usual. Attentive time leaves out our own stalls; this lengthens the windows
-   * for peers on the same machine. It is Lifeguard's local health multiplier.
-   */
-  setSlowness(ms: number): void {
-    this.#grantMs = PATIENCE_OF_SLOWNESS * ms;
   }
 
   /** Something from this peer arrived over this lung. */
@@ -104,9 +73,9 @@ export class FailureDetector {
     if (peer === undefined) return null;
     const link = this.#link(peer, lung);
     link.heardAt = now;
-    link.heardAttentiveMs = this.#attentiveMs;
+    link.heardScaledMs = this.#local.scaledNow;
     link.failures = 0;
-    link.dueAttentiveMs = null;
+    link.dueScaledMs = null;
     if (rttMs !== null) {
       link.rttMs = rttMs;
       if (lung === 'http') link.recentRttMs = [...link.recentRttMs.slice(1 - ROUND_TRIPS_KEPT), rttMs];
@@ -128,10 +97,10 @@ export class FailureDetector {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     const link = this.#link(peer, 'http');
-    const patienceMs = this.#options.suspicionMs - this.#suspectMs(peer);
+    const leastMs = this.#options.suspicionMs - this.#suspectMs(peer);
     const [first = 0, ...others] = link.recentRttMs;
-    const answerMs = Math.max(patienceMs, ROUND_TRIPS_FOR_AN_ANSWER * Math.min(first, ...others));
-    link.dueAttentiveMs ??= this.#attentiveMs + heldMs + answerMs + this.#grantMs;
+    const answerMs = Math.max(leastMs, ROUND_TRIPS_FOR_AN_ANSWER * Math.min(first, ...others));
+    link.dueScaledMs ??= this.#local.scaledNow + heldMs + answerMs;
   }
 
   /** A poll of this peer failed. One failure proves little and changes nothing; two in a row make the link dead. */
@@ -180,7 +149,7 @@ export class FailureDetector {
       if (p2p !== null && isJudged(p2p)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'p2p', p2p));
       if (http !== null && isJudged(http)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'http', http));
     }
-    return nextMs;
+    return nextMs * this.#local.multiplier;
   }
 
   /** Whether this peer's HTTP evidence must be fresh because gossip does not reach it. */
@@ -199,7 +168,8 @@ export class FailureDetector {
     peer.isWatched = isWatched;
     if (!isWatched) this.#hasNonNeighbours = true;
     else
-      for (const link of Object.values(peer.links)) if (link !== null) link.judgedFromMs = this.#attentiveMs;
+      for (const link of Object.values(peer.links))
+        if (link !== null) link.judgedFromMs = this.#local.scaledNow;
   }
 
   /** Whether this peer is a neighbour: true until `setWatched` says otherwise. */
@@ -213,8 +183,8 @@ export class FailureDetector {
     if (peer !== undefined) peer.isResting = isResting;
   }
 
-  setPatience(patience: NonNeighbourPatience): void {
-    this.#patience = patience;
+  setNonNeighbourGrace(grace: NonNeighbourGrace): void {
+    this.#grace = grace;
   }
 
   /** Stops counting this peer as reached, and deletes its entry from the table. */
@@ -245,11 +215,12 @@ export class FailureDetector {
    * Whether this neighbour's P2P connection has been open for `muteBeats` without carrying any message.
    *
    * @param now ms, monotonic
-   * @param slownessMs how late this process's timers are
    */
-  isMute(id: NodeId, now: number, slownessMs: number): boolean {
+  isMute(id: NodeId, now: number): boolean {
     if (!this.#peers.isUp(id, 'p2p') || !this.isWatched(id) || isJudged(this.health(id, 'p2p'))) return false;
-    return this.#peers.p2pAgeMs(id, now) > this.#options.muteBeats * (this.#options.beatMs + slownessMs);
+    return (
+      this.#peers.p2pAgeMs(id, now) > this.#options.muteBeats * this.#options.beatMs * this.#local.multiplier
+    );
   }
 
   /**
@@ -272,17 +243,14 @@ export class FailureDetector {
   }
 
   #isFresh(peer: Peer, lung: LungName, link: Link): boolean {
-    const silentMs = this.#attentiveMs - link.heardAttentiveMs;
+    const silentMs = this.#local.scaledNow - link.heardScaledMs;
     const { isWatched } = peer;
     switch (lung) {
       case 'p2p':
-        return (isWatched && link.judgedFromMs === 0) || silentMs < this.#options.suspicionMs + this.#grantMs;
+        return (isWatched && link.judgedFromMs === 0) || silentMs < this.#options.suspicionMs;
       case 'http':
         if (!isWatched) return false;
-        return (
-          silentMs <
-          this.#grantMs + (this.#isOnlyWarm(peer) ? this.#options.httpWarmMs : this.#options.httpFreshMs)
-        );
+        return silentMs < (this.#isOnlyWarm(peer) ? this.#options.httpWarmMs : this.#options.httpFreshMs);
     }
   }
 
@@ -297,13 +265,13 @@ export class FailureDetector {
   }
 
   #judge(peer: Peer, lung: LungName, link: Link, silentMs: number): LinkState {
-    const patienceMs = this.#grantMs + (peer.isWatched ? 0 : this.#patience[lung]);
+    const graceMs = peer.isWatched ? 0 : this.#grace[lung];
     switch (lung) {
       case 'p2p':
-        if (silentMs >= this.#options.suspicionMs + patienceMs) return 'dead';
-        return silentMs >= this.#suspectMs(peer) + patienceMs ? 'suspect' : 'alive';
+        if (silentMs >= this.#options.suspicionMs + graceMs) return 'dead';
+        return silentMs >= this.#suspectMs(peer) + graceMs ? 'suspect' : 'alive';
       case 'http':
-        if (silentMs >= this.#options.httpWarmMs + patienceMs) return 'dead';
+        if (silentMs >= this.#options.httpWarmMs + graceMs) return 'dead';
         return peer.isEager && this.#isOpen(link, silentMs) ? 'suspect' : link.state;
     }
   }
@@ -320,22 +288,19 @@ export class FailureDetector {
     if (!peer.isWatched) return Infinity;
     const suspectMs = this.#suspectMs(peer);
     const silentMs = this.#silentMs(link);
-    if (lung === 'p2p') {
-      const doubtMs = suspectMs + this.#grantMs;
-      return (silentMs < doubtMs ? doubtMs : this.#options.suspicionMs + this.#grantMs) - silentMs;
-    }
+    if (lung === 'p2p') return (silentMs < suspectMs ? suspectMs : this.#options.suspicionMs) - silentMs;
     if (!peer.isEager || link.state !== 'alive') return Infinity;
-    return (link.dueAttentiveMs ?? Infinity) - this.#attentiveMs;
+    return (link.dueScaledMs ?? Infinity) - this.#local.scaledNow;
   }
 
-  #silentMs({ heardAttentiveMs, judgedFromMs }: Link): number {
-    return this.#attentiveMs - Math.max(heardAttentiveMs, judgedFromMs);
+  #silentMs({ heardScaledMs, judgedFromMs }: Link): number {
+    return this.#local.scaledNow - Math.max(heardScaledMs, judgedFromMs);
   }
 
   /** Whether an answer over HTTP is overdue, or the silence is longer than held polls allow. */
-  #isOpen({ dueAttentiveMs }: Link, silentMs: number): boolean {
-    if (silentMs >= this.#options.httpFreshMs + this.#grantMs) return true;
-    return dueAttentiveMs !== null && this.#attentiveMs >= dueAttentiveMs;
+  #isOpen({ dueScaledMs }: Link, silentMs: number): boolean {
+    if (silentMs >= this.#options.httpFreshMs) return true;
+    return dueScaledMs !== null && this.#local.scaledNow >= dueScaledMs;
   }
 
   #link(peer: Peer, lung: LungName): Link {
@@ -343,10 +308,10 @@ export class FailureDetector {
       number: this.#linkCount++,
       state: 'unknown',
       heardAt: null,
-      heardAttentiveMs: this.#attentiveMs,
+      heardScaledMs: this.#local.scaledNow,
       rttMs: null,
       recentRttMs: [],
-      dueAttentiveMs: null,
+      dueScaledMs: null,
       failures: 0,
       judgedFromMs: 0,
     });

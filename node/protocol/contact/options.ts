@@ -3,11 +3,6 @@
 /** The pace of ticks, heartbeats and polls, and the limits on peers. Each field gives its default and its cost. */
 export interface ContactOptions {
   /**
-   * Timers this late are usual where all processors are in use. Default 150 ms; 113 was the worst measured in a minute.
-   * Beyond it a node polls less and suspects later. Raising it brings false suspicions on a slow machine.
-   */
-  readonly usualLagMs: number;
-  /**
    * How often health is judged while something happens. Default 100 ms, a tenth of `suspicionMs`; a tick costs about 20
    * µs.
    */
@@ -60,7 +55,7 @@ export interface ContactOptions {
   readonly eagerGapMs: number;
   /**
    * The gap is so much longer while authors send their records to this node themselves, so that polls only find what
-   * got lost. Default 250 ms, below `eagerWaitMs`. Raising it delays lost records.
+   * got lost. Default 450 ms, below `eagerWaitMs`. Raising it delays lost records.
    */
   readonly pushedDelayMs: number;
   /**
@@ -136,7 +131,6 @@ export interface ContactOptions {
 }
 
 export const CONTACT_DEFAULTS: ContactOptions = {
-  usualLagMs: 150,
   tickMs: 100,
   wakeMs: 10,
   beatMs: 250,
@@ -148,7 +142,7 @@ export const CONTACT_DEFAULTS: ContactOptions = {
   nonNeighbourPollShare: 4,
   eagerWaitMs: 1_000,
   eagerGapMs: 50,
-  pushedDelayMs: 250,
+  pushedDelayMs: 450,
   retryMinMs: 250,
   retryMaxMs: 1_000,
   pollLostMs: 10_000,
@@ -169,10 +163,10 @@ export const CONTACT_DEFAULTS: ContactOptions = {
 
 // ── detector.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** How much silence makes a link suspect, and then dead. These times decide how long a failover takes. */
+/** How much silence makes a link suspect, and then dead, on a healthy node. These times decide the failover. */
 export interface DetectorOptions {
   /**
-   * Silence after which a P2P link is dead, in ms of attentive time. Default 1000, four heartbeats. Measured: no false
+   * Silence after which a P2P link is dead, in ms. Default 1000, four heartbeats. Measured: no false
    * alarm with both cores saturated (longest gap 363 ms). Raising it delays failover one to one.
    */
   readonly suspicionMs: number;
@@ -189,11 +183,6 @@ export interface DetectorOptions {
   readonly httpFreshMs: number;
   /** The same for a member that gossip reaches, in ms. Default 25000: two and a half warm polls. */
   readonly httpWarmMs: number;
-  /**
-   * Longest time between two steps that counts as attentive if no step was due, in ms. Default 400: a tick and a usual
-   * scheduling delay.
-   */
-  readonly attentiveStepMs: number;
 }
 
 export const DETECTOR_DEFAULTS: DetectorOptions = {
@@ -202,21 +191,10 @@ export const DETECTOR_DEFAULTS: DetectorOptions = {
   restingSuspectMs: 700,
   httpFreshMs: 3 * CONTACT_DEFAULTS.eagerWaitMs,
   httpWarmMs: 25_000,
-  attentiveStepMs: 400,
 };
 
 /** Failed polls in a row after which a link is dead. One failure may be a connection that was just closed. */
 export const FAILURES_TO_DEAD = 2;
-/**
- * Slow timers lengthen the permitted silence by this factor: a peer on the same machine waits as long as we do, once to
- * read and once to send, and so does everything between.
- */
-export const PATIENCE_OF_SLOWNESS = 4;
-/**
- * A step that was due may come this late, in ms; later is a stall. 113 was measured with both cores saturated. It must
- * stay below the time from suspect to dead.
- */
-export const USUALLY_LATE_MS = CONTACT_DEFAULTS.usualLagMs;
 /** A distant member may answer this many times later than its usual round trip. A guess. */
 export const ROUND_TRIPS_FOR_AN_ANSWER = 3;
 /**
@@ -265,15 +243,8 @@ export const NOTE_EVERY_MS = 60_000;
  */
 export const MEMBERS_MAX = 4_096;
 
-// ── contact.ts ───────────────────────────────────────────────────────────────────────────────────────────────────────
-
-/** The time limit of an exchange grows so fast with the slowness of this node (lungs/overload.ts). */
-export const GUEST_SLOWNESS = 8;
-
 // ── polls.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-/** A slow node waits this many times its own slowness between polls: all members that it polls are probably as slow. */
-export const GAP_SLOWNESS = 4;
 /**
  * Two members that gossip connects take turns: each polls an interval after it heard the other over HTTP, and waits so
  * many times as long after its own poll. Above the jitter of both.

@@ -15,17 +15,17 @@ export interface Link {
   readonly number: number;
   state: LinkState;
   heardAt: number | null;
-  /** attentive time of the last evidence */
-  heardAttentiveMs: number;
+  /** `LocalHealth.scaledNow` of the last evidence */
+  heardScaledMs: number;
   /** the last measured round trip */
   rttMs: number | null;
   /** the last few over HTTP, newest last */
   recentRttMs: readonly number[];
-  /** attentive time by which the oldest open question should have been answered; null: none is open */
-  dueAttentiveMs: number | null;
+  /** `LocalHealth.scaledNow` by which the oldest open question should have been answered; null: none is open */
+  dueScaledMs: number | null;
   /** consecutive failed polls since the last evidence */
   failures: number;
-  /** attentive time from which silence is judged, where that is later than the last evidence */
+  /** `LocalHealth.scaledNow` from which silence is judged, where that is later than the last evidence */
   judgedFromMs: number;
 }
 

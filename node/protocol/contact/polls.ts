@@ -7,7 +7,6 @@ import { jitter, type Step } from '../step.ts';
 import type { FailureDetector } from './detector.ts';
 import {
   DOUBLINGS_MAX,
-  GAP_SLOWNESS,
   OTHERS_TURN,
   RETRY_JITTER,
   NON_NEIGHBOUR_JITTER,
@@ -100,7 +99,7 @@ export class Polls {
       delayMs = jitter(turns * warmPollMs, WARM_JITTER, rng);
       peer.warmAt = step.now + delayMs;
     } else if (failures === 0) {
-      delayMs = Math.min(eagerGapMs + this.#modules.delayMs() + GAP_SLOWNESS * step.slownessMs, retryMaxMs);
+      delayMs = Math.min(step.scaledMs(eagerGapMs + this.#modules.delayMs()), retryMaxMs);
     } else {
       const retryMs = retryMinMs * 2 ** Math.min(failures - 1, DOUBLINGS_MAX);
       delayMs = jitter(Math.min(retryMs, retryMaxMs), RETRY_JITTER, rng);

@@ -115,7 +115,7 @@ export class PartialView {
   look(): boolean {
     const { step, members } = this.#modules;
     const lackingMs = step.now - (this.#lackingSince ?? step.now);
-    const mustFallBack = lackingMs > step.patienceMs(this.#options.addressWaitMs);
+    const mustFallBack = lackingMs > step.scaledMs(this.#options.addressWaitMs);
     const isOld = members.version === this.#membersVersion && mustFallBack === this.#isFallingBack;
     if (isOld && !this.#isStale) return false;
     this.#isStale = false;

@@ -93,7 +93,7 @@ export class Gossip {
   readonly #options: GossipOptions;
   readonly #rumors = new Rumors(RUMORS_DEFAULTS);
   readonly #announcements: Announcements;
-  readonly #pushes = new Pushes(PUSHES_DEFAULTS);
+  readonly #pushes: Pushes;
   readonly #acks: Acks;
   readonly #relays: Relays;
   /** pushed since the last tick although the mode is P2P */
@@ -105,6 +105,7 @@ export class Gossip {
     this.#modules = modules;
     this.#options = options;
     this.#announcements = new Announcements(ANNOUNCEMENTS_DEFAULTS, modules.rng);
+    this.#pushes = new Pushes(modules.step, PUSHES_DEFAULTS);
     this.#acks = new Acks(Math.floor(modules.rng() * 2 ** 32), modules.zonesOf);
     this.#relays = new Relays(options.relayGatherMs);
   }
@@ -139,6 +140,7 @@ export class Gossip {
     const { reach, exchanges, ids } = this.#modules;
     const { announceMax, pushFanoutMax } = this.#options;
     if (cause === 'gossip' || cause === 'push') this.#fedAt = this.#modules.step.now;
+    if (cause === 'write' || cause === 'push') this.#pushes.count(records.length);
     const isAnnounced = cause === 'write' || (cause === 'push' && records.length <= announceMax);
     if (isAnnounced && reach.mayUse('p2p') && reach.reachesOthers(from)) {
       this.#rumors.offer(records, this.#modules.step.now);
@@ -150,12 +152,13 @@ export class Gossip {
     for (const id of ids()) {
       const asked = this.askForAcks(id);
       if (pushed >= pushFanoutMax || id === from || !reach.isAssisted(id) || !reach.httpAnswers(id)) continue;
-      const { mayPush, push } = exchanges.limitsFor(id, 'http');
+      const { mayPush } = exchanges.limitsFor(id, 'http');
       const sent = new Set(asked);
       const rest = records.filter((record) => mayPush(record) && !sent.has(record));
-      this.#push(id, this.#pushes.offer(id, rest, push));
+      this.#pushes.enqueue(id, rest);
       pushed += 1;
     }
+    if (pushed > 0) this.pump();
   }
 
   /**
@@ -178,14 +181,14 @@ export class Gossip {
     this.#rumors.heard(records.length, this.#modules.step.now);
   }
 
-  /** Publishes what is due, and sets a timer for the rest. */
+  /** Publishes and pushes what is due, and sets a timer for the rest. */
   pump(): void {
-    const { step, self, reach, isLacked } = this.#modules;
+    const { step, self, reach, exchanges, isLacked } = this.#modules;
     if (this.#announcements.dueInMs(step.now) === 0)
       this.#rumors.offer(this.#announcements.take().filter(isLacked), step.now);
     if (!reach.mayUse('p2p')) this.#rumors.clear();
     if (this.#acks.isHeldUp) this.#rumors.hurry();
-    const { batch, againMs } = this.#rumors.due(step.now, step.lagMs);
+    const { batch, againMs } = this.#rumors.due(step.now, step.health.multiplier);
     if (batch !== null) {
       const number = this.#acks.publish(batch);
       step.output({
@@ -197,14 +200,21 @@ export class Gossip {
     if (this.#relays.dueInMs(step.now) === 0)
       for (const { back, ...relayed } of this.#relays.take())
         step.output({ type: 'relay', peer: reach.isLinked(relayed.by) ? relayed.by : back, ...relayed });
-    const dueInMs = Math.min(this.#announcements.dueInMs(step.now), this.#relays.dueInMs(step.now));
+    for (const [id, records] of this.#pushes.due((peer) => exchanges.limitsFor(peer, 'http').push))
+      this.#push(id, records);
+    const dueInMs = Math.min(
+      this.#pushes.dueInMs,
+      this.#announcements.dueInMs(step.now),
+      this.#relays.dueInMs(step.now),
+    );
     const nextMs = Math.min(againMs ?? Infinity, dueInMs);
     if (nextMs < Infinity) step.setTimer('gossip', nextMs);
   }
 
   /** The push under way was answered: sends the next one. */
   pushed(id: NodeId): void {
-    this.#push(id, this.#pushes.answered(id, this.#modules.exchanges.limitsFor(id, 'http').push));
+    this.#pushes.answered(id);
+    this.pump();
   }
 
   /** The push under way failed, or gossip reaches this member again. */
@@ -317,9 +327,10 @@ export class Gossip {
   /** How long a write with this time limit waits for the acknowledgements of gossip before members are asked. */
   #patienceMs(timeoutMs: number): number {
     const { step, reach, passive } = this.#modules;
-    if (!passive.isThere()) return ACK_PATIENCE_MS;
+    if (!passive.isThere())
+      return Math.min(step.scaledMs(ACK_PATIENCE_MS), Math.max(ACK_PATIENCE_MS, timeoutMs / 2));
     if (!reach.mayUse('p2p') || !reach.reachesOthers(null)) return 0;
-    return Math.min(step.patienceMs(this.#options.relayPatienceMs), timeoutMs / 2);
+    return Math.min(step.scaledMs(this.#options.relayPatienceMs), timeoutMs / 2);
   }
 
   /** A member has a batch of ours on its disk, if the signature is genuine. */
@@ -408,8 +419,7 @@ export class Gossip {
     }
   }
 
-  #push(id: NodeId, records: readonly SignedRecord[] | null): void {
-    if (records === null) return;
+  #push(id: NodeId, records: readonly SignedRecord[]): void {
     const { mode, requestTick, exchanges } = this.#modules;
     if (mode().mode === 'P2P') {
       requestTick();

@@ -31,9 +31,7 @@ export const GOSSIP_DEFAULTS: GossipOptions = {
   relayPatienceMs: 1_000,
 };
 
-/**
- * How long after a gossiped or pushed record a node expects more to arrive that way, in ms. A guess: two held polls.
- */
+/** How long after a gossiped or pushed record a node expects more to arrive that way, ms. A guess: two held polls. */
 export const FED_MS = 2_000;
 
 // ── rumors.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
@@ -46,13 +44,11 @@ export interface RumorsOptions {
   readonly calmRecords: number;
   /** Each further record in 100 ms lengthens the gap by this much. Default 1.5 ms: 20 ms at 250 writes a second. */
   readonly recordGapMs: number;
-  /** Timers this late are no sign of a busy machine. Default 4 ms, a guess: a time slice or two of Linux. */
-  readonly calmLagMs: number;
   /**
-   * A gap is at least this many times the further lag. Default 3 (measured). Raising it saves processor time
-   * on a busy machine, and delays gossip after a pause such as a garbage collection.
+   * The least gap for each point by which the local health multiplier exceeds 1. Default 400 ms, twice the delay of the
+   * timers. Raising it saves processor time on a busy machine, and delays gossip after a garbage collection.
    */
-  readonly lagGapTimes: number;
+  readonly busyGapMs: number;
   /** Longest gap, in ms. Default 50: half of the budget for gossip's p99. Raising it saves processor time. */
   readonly gapMsMax: number;
   /**
@@ -71,8 +67,7 @@ export interface RumorsOptions {
 export const RUMORS_DEFAULTS: RumorsOptions = {
   calmRecords: 11,
   recordGapMs: 1.5,
-  calmLagMs: 4,
-  lagGapTimes: 3,
+  busyGapMs: 400,
   gapMsMax: 50,
   fullGapMs: 1,
   batchBytesMax: 262_144,
@@ -87,6 +82,14 @@ export const RECENT_MS = 100;
 export interface PushesOptions {
   /** Bytes of records in one push; default 512 KiB, half of what a lung carries in one message. */
   readonly batchBytesMax: number;
+  /** While all members together write no more than this in a second, there is no gap. Default 30, a guess. */
+  readonly calmRecords: number;
+  /** Each further record in a second lengthens the gap by this much. Default 15 ms. */
+  readonly recordGapMs: number;
+  /** The least gap for each point by which the local health multiplier exceeds 1. Default 1000 ms, a guess. */
+  readonly busyGapMs: number;
+  /** Longest gap. Default 200 ms. Raising it saves processor time, and delays writes while HTTP carries them. */
+  readonly gapMsMax: number;
   /** Records waiting per member; default 5000. */
   readonly waitingMax: number;
   /** Their bytes at most; default 4 MiB. */
@@ -95,6 +98,10 @@ export interface PushesOptions {
 
 export const PUSHES_DEFAULTS: PushesOptions = {
   batchBytesMax: 524_288,
+  calmRecords: 30,
+  recordGapMs: 15,
+  busyGapMs: 1_000,
+  gapMsMax: 200,
   waitingMax: 5_000,
   waitingBytesMax: 4_194_304,
 };

@@ -2,44 +2,77 @@
  * Pushes fresh records to members that gossip does not reach, one message at a time per member. Later records wait for
  * the answer, so a slow or dead member costs one exchange and a bounded queue. Anti-entropy carries what overflows or
  * fails.
+ *
+ * A push costs both nodes a request and the receiver a flush, whatever it carries. So a node leaves a gap between
+ * two pushes while the cluster writes much, or while it is short of processor time.
  */
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
+import type { Step } from '../step.ts';
 import type { PushesOptions } from './options.ts';
+import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
 
 interface Lane {
   readonly waiting: WaitingRecords;
-  underWay: boolean;
+  isUnderWay: boolean;
+  /** the end of the gap, ms monotonic */
+  notBefore: number;
 }
 
 /** Per member, a bounded queue of records to push over HTTP. */
 export class Pushes {
+  readonly #step: Step;
   readonly #options: PushesOptions;
+  readonly #recent = new RecentCount(1_000);
   readonly #lanes = new Map<NodeId, Lane>();
 
-  constructor(options: PushesOptions) {
+  constructor(step: Step, options: PushesOptions) {
+    this.#step = step;
     this.#options = options;
   }
 
-  /**
-   * @param bytesMax of records in one push to this member, if that is less than usual
-   * @returns the records to push now, or null while an earlier push is under way
-   */
-  offer(peer: NodeId, records: readonly SignedRecord[], bytesMax: number): readonly SignedRecord[] | null {
-    let lane = this.#lanes.get(peer);
-    if (lane === undefined)
-      this.#lanes.set(peer, (lane = { waiting: new WaitingRecords(this.#options), underWay: false }));
-    lane.waiting.push(records);
-    return lane.underWay ? null : this.#take(lane, bytesMax);
+  /** Counts records that were written here, or pushed by other members. */
+  count(records: number): void {
+    this.#recent.add(records, this.#step.now);
   }
 
-  /** The push under way was answered. @returns the next one, or null when nothing waits */
-  answered(peer: NodeId, bytesMax: number): readonly SignedRecord[] | null {
+  enqueue(peer: NodeId, records: readonly SignedRecord[]): void {
+    const lane = this.#lanes.get(peer) ?? {
+      waiting: new WaitingRecords(this.#options),
+      isUnderWay: false,
+      notBefore: -Infinity,
+    };
+    this.#lanes.set(peer, lane);
+    lane.waiting.push(records);
+  }
+
+  /**
+   * The pushes to send now. Each counts as under way until `answered` or `drop`.
+   *
+   * @param bytesMax of records in one push to this member, if that is less than usual
+   */
+  due(bytesMax: (peer: NodeId) => number): readonly (readonly [NodeId, readonly SignedRecord[]])[] {
+    const { now } = this.#step;
+    return this.#ready()
+      .filter(([, lane]) => lane.notBefore <= now)
+      .map(([peer, lane]) => {
+        const records = lane.waiting.take(Math.min(this.#options.batchBytesMax, bytesMax(peer)));
+        const isFull = lane.waiting.length > 0;
+        lane.isUnderWay = true;
+        lane.notBefore = isFull ? now : now + this.#gapMs();
+        return [peer, records];
+      });
+  }
+
+  /** Infinity: nothing waits for the end of a gap. */
+  get dueInMs(): number {
+    return Math.min(...this.#ready().map(([, lane]) => lane.notBefore)) - this.#step.now;
+  }
+
+  answered(peer: NodeId): void {
     const lane = this.#lanes.get(peer);
-    if (lane === undefined) return null;
-    lane.underWay = false;
-    return this.#take(lane, bytesMax);
+    if (lane !== undefined) lane.isUnderWay = false;
   }
 
   /** The push under way failed, or gossip reaches this member again. */
@@ -47,10 +80,14 @@ export class Pushes {
     this.#lanes.delete(peer);
   }
 
-  #take(lane: Lane, bytesMax: number): readonly SignedRecord[] | null {
-    if (lane.waiting.length === 0) return null;
-    lane.underWay = true;
-    const { batchBytesMax } = this.#options;
-    return lane.waiting.take(Math.min(batchBytesMax, bytesMax));
+  #gapMs(): number {
+    const { now, health } = this.#step;
+    const { calmRecords, recordGapMs, busyGapMs, gapMsMax } = this.#options;
+    const rateGapMs = recordGapMs * (this.#recent.at(now) - calmRecords);
+    return Math.min(gapMsMax, Math.max(rateGapMs, busyGapMs * (health.multiplier - 1)));
+  }
+
+  #ready(): readonly (readonly [NodeId, Lane])[] {
+    return [...this.#lanes].filter(([, lane]) => !lane.isUnderWay && lane.waiting.length > 0);
   }
 }

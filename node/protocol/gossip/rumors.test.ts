@@ -32,18 +32,18 @@ describe('the gap between two batches', () => {
   });
 
   it.each([
-    { lagMs: 4, own: 12, others: 0, gapMs: 1.5 },
-    { lagMs: 8, own: 12, others: 0, gapMs: 12 },
-    { lagMs: 8, own: 3, others: 9, gapMs: 48 },
-    { lagMs: 2_000, own: 12, others: 0, gapMs: 50 },
-    { lagMs: 2_000, own: 2, others: 9, gapMs: null },
-  ])('follows the lag of timers, unless little is written: %j', ({ lagMs, own, others, gapMs }) => {
-    const rumors = new Rumors({ ...OPTIONS, calmLagMs: 4, lagGapTimes: 3 });
+    { multiplier: 1, own: 12, others: 0, gapMs: 1.5 },
+    { multiplier: 1.03125, own: 12, others: 0, gapMs: 12 },
+    { multiplier: 1.03125, own: 3, others: 9, gapMs: 48 },
+    { multiplier: 9, own: 12, others: 0, gapMs: 50 },
+    { multiplier: 9, own: 2, others: 9, gapMs: null },
+  ])('follows local health, unless little is written: %j', ({ multiplier, own, others, gapMs }) => {
+    const rumors = new Rumors({ ...OPTIONS, busyGapMs: 384 });
     rumors.heard(others, 0);
     rumors.offer(recordsOf(own), 0);
-    expect(rumors.due(0, lagMs).batch).toHaveLength(own);
+    expect(rumors.due(0, multiplier).batch).toHaveLength(own);
     rumors.offer(recordsOf(1), 0);
-    expect(rumors.due(0, lagMs).againMs).toBe(gapMs);
+    expect(rumors.due(0, multiplier).againMs).toBe(gapMs);
   });
 
   it('does not delay what a writer waits for', () => {

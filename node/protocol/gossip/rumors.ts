@@ -42,12 +42,12 @@ export class Rumors {
   }
 
   /**
-   * @param lagMs how late this process's timers have fired lately
+   * @param multiplier of local health
    * @returns the batch to publish now (null: none), and in how many ms to come back (null: nothing waits)
    */
   due(
     now: number,
-    lagMs = 0,
+    multiplier = 1,
   ): { readonly batch: readonly SignedRecord[] | null; readonly againMs: number | null } {
     if (this.#waiting.length === 0) return { batch: null, againMs: null };
     const waitMs = this.#lastAt + this.#gapMs - now;
@@ -55,19 +55,18 @@ export class Rumors {
     const batch = this.#waiting.take(this.#options.batchBytesMax);
     const isFull = this.#waiting.length > 0;
     this.#lastAt = now;
-    this.#gapMs = isFull ? this.#options.fullGapMs : this.#gapAt(now, lagMs);
+    this.#gapMs = isFull ? this.#options.fullGapMs : this.#gapAt(now, multiplier);
     return { batch, againMs: isFull ? this.#gapMs : null };
   }
 
-  /** ms. Lag limits the batches of the whole cluster, so each of four equal authors waits four times as long for it. */
-  #gapAt(now: number, lagMs: number): number {
-    const { calmRecords, recordGapMs, calmLagMs, lagGapTimes, gapMsMax } = this.#options;
+  /** ms. A busy machine limits the batches of all authors, so each of four equal ones waits four times as long. */
+  #gapAt(now: number, multiplier: number): number {
+    const { calmRecords, recordGapMs, busyGapMs, gapMsMax } = this.#options;
     const records = this.#recent.at(now);
     if (records <= calmRecords) return 0;
     const authors = records / Math.max(1, this.#offered.at(now));
     const rateGapMs = recordGapMs * (records - calmRecords);
-    const lagGapMs = lagGapTimes * (lagMs - calmLagMs) * authors;
-    return Math.min(gapMsMax, Math.max(rateGapMs, lagGapMs));
+    return Math.min(gapMsMax, Math.max(rateGapMs, busyGapMs * (multiplier - 1) * authors));
   }
 
   /** Drops the waiting records when gossip is unusable; anti-entropy will carry them. */

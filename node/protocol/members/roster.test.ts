@@ -239,7 +239,7 @@ class Node {
   hasOurTime: boolean | null = true;
   mayWrite = true;
   linked: readonly NodeId[] = [];
-  readonly #step = new Step(0);
+  readonly #step = new Step();
 
   constructor(n: number, some: Partial<MembershipOptions> = {}) {
     const identity = testIdentity(n);

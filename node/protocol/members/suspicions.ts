@@ -178,8 +178,8 @@ export class Suspicions {
       }
       const since = this.#silentSince.get(id) ?? step.now;
       this.#silentSince.set(id, since);
-      const patienceMs = step.patienceMs(view.hasAddress(id) ? suspectAfterMs : suspectUnfoundAfterMs);
-      if (step.now - since < patienceMs) continue;
+      const timeoutMs = step.scaledMs(view.hasAddress(id) ? suspectAfterMs : suspectUnfoundAfterMs);
+      if (step.now - since < timeoutMs) continue;
       const times = this.#times.get(id) ?? 0;
       this.#times.set(id, Math.min(times + 1, DOUBLINGS_MAX));
       const until = step.now + suspectAfterMs * 2 ** times;
@@ -191,7 +191,7 @@ export class Suspicions {
     const { self, step, view, isHeard } = this.#modules;
     const down = new Set(this.#marks.keys());
     const before = this.#confirmed;
-    const patienceMs = step.patienceMs(this.#options.refuteWithinMs);
+    const timeoutMs = step.scaledMs(this.#options.refuteWithinMs);
     this.#confirmed = new Map();
     for (const [id, accusers] of this.#accusers) {
       if (id === self || accusers.length < CONFIRMATIONS) continue;
@@ -200,7 +200,7 @@ export class Suspicions {
       const confirmed = known?.incarnation === incarnation ? known : { incarnation, since: step.now };
       this.#confirmed.set(id, confirmed);
       const wasDown = confirmed === known && this.#down.has(id);
-      if ((wasDown || step.now - confirmed.since >= patienceMs) && !isHeard(id)) down.add(id);
+      if ((wasDown || step.now - confirmed.since >= timeoutMs) && !isHeard(id)) down.add(id);
     }
     if (down.size !== this.#down.size || [...down].some((id) => !this.#down.has(id))) view.noteChange();
     this.#down = down;

@@ -8,8 +8,7 @@
  *
  * @see Preguiça et al. 2010, dotted version vectors; Bieniusa et al. 2012, optimized conflict-free replicated set
  */
-import type { ByteReader, ByteWriter } from '../codec.ts';
-import { CodecError } from '../codec.ts';
+import { ByteReader, CodecError, type ByteWriter } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
 import { firstTouching, insert, longestOf, NONE, type Ranges } from './ranges.ts';
 import type { Dot } from './record.ts';
@@ -284,6 +283,14 @@ export class VersionVector {
       }
     }
     return writer;
+  }
+
+  /** As `read`, for bytes that hold nothing else. @throws CodecError */
+  static decode(bytes: Uint8Array): VersionVector {
+    const reader = new ByteReader(bytes);
+    const vector = VersionVector.read(reader);
+    reader.end();
+    return vector;
   }
 
   #firstAuthors(

@@ -15,7 +15,7 @@ it('reports nothing if every session catches another overwrite in transit', () =
 });
 
 it('remembers a new value while there is room beside the old ones', () => {
-  const step = new Step(0);
+  const step = new Step();
   const disputes = new Disputes(step);
   const old = Array.from({ length: DISPUTED_MAX - 1 }, (_, i) => ({ id: `${i}` as RecordId, key: 'old' }));
   const fresh = testRecord({ author, key: 'new' });
@@ -30,7 +30,7 @@ it('remembers a new value while there is room beside the old ones', () => {
 
 /** @param sequences of the disputed record, in sessions that are 5 s apart */
 function reportsAfter(sequences: readonly number[]) {
-  const step = new Step(0);
+  const step = new Step();
   const disputes = new Disputes(step);
   return sequences.flatMap((sequence, session) => {
     step.begin({ monotonicMs: 5_000 * session, wallMs: 0 });

@@ -42,10 +42,10 @@ function sharesAt(
   now: number,
   sessions: readonly Fetching[],
   seen = new VersionVector(),
-  lagMs = 0,
+  multiplier = 1,
 ): DonorSelector {
   const replica = { vector: seen } as unknown as Replica;
-  const step = { now, lagMs, slownessMs: 0 } as never;
+  const step = { now, health: { multiplier } } as never;
   return new DonorSelector({ step, replica, sessions: () => sessions, rttMs: () => 0 }, SYNC_DEFAULTS);
 }
 
@@ -73,10 +73,10 @@ describe('records that a member brings', () => {
     expect(sharesAt(now, [talking], vectorOf(0.8 * MISSED)).taskWith(partner('B'))).toBe('wait');
   });
 
-  it('may take up to four times as long while this node is busy', () => {
-    const taskAt = (now: number, lagMs: number): Task =>
-      sharesAt(now, [session('A', { heardAt: 0 })], vectorOf(0), lagMs).taskWith(partner('B'));
-    expect([taskAt(900, 0), taskAt(900, 100), taskAt(1_001, 2_000)]).toEqual(['fetch', 'wait', 'fetch']);
+  it('may take longer by the local health multiplier', () => {
+    const taskAt = (now: number, multiplier: number): Task =>
+      sharesAt(now, [session('A', { heardAt: 0 })], vectorOf(0), multiplier).taskWith(partner('B'));
+    expect([taskAt(900, 1), taskAt(900, 4), taskAt(1_001, 4)]).toEqual(['fetch', 'wait', 'fetch']);
   });
 
   it('need not be known, if the other one has the same root', () => {

@@ -13,7 +13,7 @@ import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
 import type { CatchUp } from './catch-up.ts';
 import type { Settled, Share } from './delta.ts';
-import { BUSY, FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncOptions } from './options.ts';
+import { FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncOptions } from './options.ts';
 import type { Session } from './session.ts';
 
 export interface DonorSelectorModules {
@@ -135,9 +135,9 @@ export class DonorSelector {
     const { step, rttMs, replica } = this.#modules;
     const { fetchPatienceMs, fetchSignMs, fetchSilenceMs, fetchRecordMs, fetchBytesPerMs } = this.#options;
     const { start, heardAt, throughput } = session;
-    const { now, slownessMs } = step;
-    const times = busyTimes(step);
-    const usualMs = slownessMs + 2 * rttMs(start.peer, start.lung);
+    const { now } = step;
+    const times = step.health.multiplier;
+    const usualMs = 2 * rttMs(start.peer, start.lung);
     const silenceMs = heardAt === null ? fetchSignMs : fetchSilenceMs;
     if (now - (heardAt ?? start.at) > times * silenceMs + usualMs) return true;
     const leftMs = start.at + times * fetchPatienceMs + usualMs - now;
@@ -146,9 +146,4 @@ export class DonorSelector {
     const came = seen.without(start.share.vector).count - seen.without(replica.vector).count;
     return leftMs + times * came * fetchRecordMs < 0;
   }
-}
-
-/** How many times longer than usual this node waits for records that are on their way; see `BUSY`. */
-export function busyTimes({ lagMs }: Step): number {
-  return Math.max(1, Math.min(BUSY.timesMax, lagMs / BUSY.lagMs));
 }

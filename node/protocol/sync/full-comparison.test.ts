@@ -4,37 +4,50 @@ const PAUSES = { fullPauseMinMs: 5_000, fullPauseMaxMs: 30_000 };
 
 describe('a full comparison', () => {
   it('follows pauses that double up to the maximum', () => {
-    expect(secondsOf(new FullComparison(PAUSES), 0, 100)).toEqual([5, 10, 20, 40, 70, 100]);
+    const full = new FullComparison(PAUSES, 0.5);
+    full.startOver(0);
+    expect(secondsOf(full, 0, 100)).toEqual([5, 10, 20, 40, 70, 100]);
+  });
+
+  it.each([
+    ['the successor', true, [5, 35, 65, 95, 125, 155, 185]],
+    ['another member', false, [180]],
+  ])('is rarer once the roots have been equal: %s', (_who, isSuccessor, seconds) => {
+    const full = new FullComparison(PAUSES, 0.5);
+    full.startOver(0);
+    full.onEqualRoots();
+    expect(secondsOf(full, 0, 200, isSuccessor)).toEqual(seconds);
   });
 
   it('follows short pauses again when the member returns', () => {
-    const full = new FullComparison(PAUSES);
+    const full = new FullComparison(PAUSES, 0.5);
+    full.startOver(0);
     secondsOf(full, 0, 50);
     full.startOver(50_000);
     expect(secondsOf(full, 50, 70)).toEqual([50, 55, 60, 70]);
   });
 
   it('stays requested until one begins after the request', () => {
-    const full = new FullComparison(PAUSES);
+    const full = new FullComparison(PAUSES, 0.5);
     full.request(200);
     full.note(100);
-    expect(full.isDue(300, 0, 1)).toBe(true);
+    expect(full.isDue(300, 0, true)).toBe(true);
     full.note(300);
-    expect(full.isDue(400, 0, 1)).toBe(false);
+    expect(full.isDue(400, 0, true)).toBe(false);
   });
 
   it('forgets a request from before the roots were last equal', () => {
-    const full = new FullComparison(PAUSES);
+    const full = new FullComparison(PAUSES, 0.5);
     full.request(200);
-    expect(full.isDue(400, 300, 1)).toBe(false);
+    expect(full.isDue(400, 300, true)).toBe(false);
   });
 });
 
 /** The seconds in which one takes place. The roots differ from second 0. */
-function secondsOf(full: FullComparison, first: number, last: number): readonly number[] {
+function secondsOf(full: FullComparison, first: number, last: number, isSuccessor = true): readonly number[] {
   const seconds: number[] = [];
   for (let second = first; second <= last; second += 1) {
-    if (!full.isDue(1_000 * second, 0, 1)) continue;
+    if (!full.isDue(1_000 * second, 0, isSuccessor)) continue;
     full.note(1_000 * second);
     seconds.push(second);
   }

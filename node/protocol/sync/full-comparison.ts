@@ -4,18 +4,22 @@
  * Version vectors miss some differences, such as a deleted value that a backup has brought back. A session looks for
  * these once its delta moves nothing. Under steady writes, that moment never comes.
  */
-import type { SyncOptions } from './options.ts';
+import { RARE_TIMES, type SyncOptions } from './options.ts';
 
 type Pauses = Pick<SyncOptions, 'fullPauseMinMs' | 'fullPauseMaxMs'>;
 
 /** Times are ms, monotonic. */
 export class FullComparison {
   readonly #pauses: Pauses;
+  readonly #share: number;
   #lastAt = -Infinity;
+  /** when the member last came back; -Infinity: the roots have been equal since */
   #startedOverAt = -Infinity;
   #requestedAt = -Infinity;
 
-  constructor(pauses: Pauses) {
+  /** @param share in [0, 1); spreads the comparisons of different pairs over time */
+  constructor(pauses: Pauses, share: number) {
+    this.#share = share;
     this.#pauses = pauses;
   }
 
@@ -39,18 +43,26 @@ export class FullComparison {
     this.#startedOverAt = now;
   }
 
+  /** Both sides had the same records. A difference that no version vector shows is unlikely from now on. */
+  onEqualRoots(): void {
+    this.#startedOverAt = -Infinity;
+  }
+
   /**
-   * Each pause lasts as long as all earlier ones together, up to a maximum.
+   * After a member came back, each pause lasts as long as all earlier ones together, up to `fullPauseMaxMs`. From then
+   * on, and after equal roots, only the successor keeps that pace, and other members are compared rarely. The
+   * successors form a ring, so a difference anywhere shows between some node and its successor.
    *
    * @param unlikeSince when the roots began to differ
-   * @param stretch multiplies the pauses in a large cluster
    */
-  isDue(now: number, unlikeSince: number, stretch: number): boolean {
-    const since = Math.max(unlikeSince, this.#lastAt);
+  isDue(now: number, unlikeSince: number, isSuccessor: boolean): boolean {
     if (this.isRequested(unlikeSince)) return true;
     const { fullPauseMinMs, fullPauseMaxMs } = this.#pauses;
-    const earlierMs = this.#lastAt - Math.max(unlikeSince, this.#startedOverAt);
-    const pauseMs = Math.min(stretch * fullPauseMaxMs, Math.max(stretch * fullPauseMinMs, earlierMs));
+    const since = Math.max(unlikeSince, this.#lastAt);
+    const earlierMs = since - this.#startedOverAt;
+    let pauseMs = fullPauseMaxMs * RARE_TIMES * (1 + this.#share);
+    if (earlierMs < fullPauseMaxMs) pauseMs = Math.max(fullPauseMinMs, earlierMs);
+    else if (isSuccessor) pauseMs = this.#lastAt < unlikeSince ? fullPauseMinMs : fullPauseMaxMs;
     return now - since >= pauseMs;
   }
 }

@@ -21,7 +21,8 @@ function dueAt(own: (now: number) => number, theirs: (now: number) => number | n
   for (let now = 0; now <= 8_000; now += 100) {
     const told = theirs(now);
     settled.hear(told === null ? null : seen(told), hashLeaf([]));
-    if (!flow.carries({ ...OPTIONS, now, unlikeSince: 0 }, seen(own(now)), settled)) return now;
+    if (!flow.carries({ ...OPTIONS, now, beaconAt: now, unlikeSince: 0 }, seen(own(now)), settled))
+      return now;
   }
   return null;
 }
@@ -76,13 +77,24 @@ describe('a flow of writes', () => {
   });
 });
 
+it('does not conclude from an old report that the member lacks a record', () => {
+  const [flow, settled] = [new GossipProgress(), new Settled()];
+  settled.hear(seen(5), hashLeaf([]));
+  const carries = (now: number, beaconAt: number): boolean =>
+    flow.carries({ ...OPTIONS, now, beaconAt, unlikeSince: 0 }, seen(10), settled);
+  expect([carries(0, 0), carries(450, 50), carries(500, 500)]).toEqual([true, true, false]);
+});
+
 describe('a node that is far behind', () => {
   function behind() {
     const [flow, settled] = [new GossipProgress(), new Settled()];
     const look = (now: number, own: number, theirs: number, coming = 0) => {
       settled.hear(seen(theirs), hashLeaf([]));
-      const carries = flow.carries({ ...OPTIONS, now, unlikeSince: 0 }, seen(own), settled, () =>
-        seen(coming),
+      const carries = flow.carries(
+        { ...OPTIONS, now, beaconAt: now, unlikeSince: 0 },
+        seen(own),
+        settled,
+        () => seen(coming),
       );
       return carries ? (flow.mayBeBehind ? 'waits' : 'may compare') : 'fetches';
     };

@@ -1,18 +1,20 @@
 /**
- * While writes flow, the roots in heartbeats always differ, although gossip carries everything. A session would only
- * send it again. So differing roots are ignored as long as the version vectors show that each side keeps getting what
- * the other had a moment before.
+ * While writes flow, the roots in heartbeats always differ, although gossip or pushes carry everything. A session
+ * would only send it again. So differing roots are ignored as long as the version vectors show that each side keeps
+ * getting what the other had a moment before.
  */
 import { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
-import { STALE_SETTLES } from './options.ts';
+import { POLLED_AUTHORS_MAX, POLLED_RANGES_MAX, STALE_SETTLES } from './options.ts';
 
 /** Times in ms. */
 export interface ProgressTimes {
   readonly now: number;
   /** when the roots began to differ */
   readonly unlikeSince: number;
-  /** how long gossip may take until a heartbeat shows it */
+  /** when the member last reported its state */
+  readonly beaconAt: number;
+  /** how long a record may be on its way */
   readonly settleMs: number;
 }
 
@@ -45,7 +47,7 @@ export class GossipProgress {
    * @returns whether gossip and those sessions keep both up to date, as far as is known
    */
   carries(
-    { now, unlikeSince, settleMs }: ProgressTimes,
+    { now, unlikeSince, beaconAt, settleMs }: ProgressTimes,
     own: VersionVector,
     settled: Settled,
     coming: () => VersionVector = () => NO_DOTS,
@@ -59,12 +61,18 @@ export class GossipProgress {
     if (owed.size > 0 && !owed.isWithin(coming())) return false;
     if (mark !== null) {
       if (!isOver) return true;
-      if (theirs === null || settled.lackingThere(mark.own).size > 0) return false;
+      if (theirs === null) return false;
       const hasMoved = !mark.own.equals(own) || mark.theirs?.equals(theirs) === false;
-      if (!hasMoved) return false;
+      // An earlier report may predate records that were on their way.
+      if (!hasMoved || settled.lackingThere(mark.own).size > 0) return beaconAt - mark.at < settleMs;
     }
     const followsPause = mark !== null && now - mark.at >= STALE_SETTLES * settleMs;
     this.#mark = { at: now, own: own.clone(), theirs: theirs?.clone() ?? null, owed, followsPause };
     return true;
   }
+}
+
+/** @returns a copy of the vector for the answer to a poll; null if it is too long for that */
+export function polledVector(vector: VersionVector): VersionVector | null {
+  return vector.authorCount <= POLLED_AUTHORS_MAX && vector.size <= POLLED_RANGES_MAX ? vector.clone() : null;
 }

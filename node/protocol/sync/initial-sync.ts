@@ -148,7 +148,7 @@ export class InitialSync {
     // Nothing arrives, but only because the sessions fail or are slow.
     if (fetched.length === 0 && heard.every(({ isUnfinished }) => isUnfinished)) return false;
     const quietMs = hasAll && this.#start.isReturning ? QUIET_MS.returning : QUIET_MS.doubtful;
-    return step.now - Math.max(this.#fetchedAt, this.#aloneAt) >= quietMs + step.recentSlownessMs;
+    return step.now - Math.max(this.#fetchedAt, this.#aloneAt) >= step.scaledMs(quietMs);
   }
 
   /** Whether we have, or once had, all that this member had at some moment since our start. */

@@ -8,8 +8,8 @@ import { PULL_BYTES_MAX, PUSH_BYTES_MAX } from './messages.ts';
 /** When anti-entropy sessions start, how they back off, and how much they may carry. Times are ms. */
 export interface SyncOptions {
   /**
-   * How long the roots of a member that gossip reaches must differ before a session. Default 400 ms: gossip needs p99
-   * 100 ms.
+   * How long a record may be on its way, by gossip or by a push, before a session fetches it. Default 400 ms: gossip
+   * needs p99 100 ms, and a push waits up to 200 ms.
    */
   readonly settleMs: number;
   /**
@@ -19,7 +19,7 @@ export interface SyncOptions {
    */
   readonly fullPauseMinMs: number;
   readonly fullPauseMaxMs: number;
-  /** The same as `settleMs` for a member that only pushes and polls reach. Default 100 ms. */
+  /** The same for a record that probably nobody pushes to this node. Default 100 ms. */
   readonly settleAssistedMs: number;
   /** How long the member whose turn it is may take to begin. Default 150 ms: a question over HTTP takes a few ms. */
   readonly yieldMs: number;
@@ -122,6 +122,14 @@ export const UNASKED_MS = 10_000;
 /** Tombstones that go in one step because a member has collected them (superseded-pruner.ts). About 20 ms. */
 export const PRUNED_MAX = 500;
 
+// ── full-comparison.ts ───────────────────────────────────────────────────────────────────────────────────────────────
+
+/**
+ * Members other than the successor are compared after one to two times this many of the longest pauses. They only
+ * matter if a successor lies. A guess.
+ */
+export const RARE_TIMES = 4;
+
 // ── mass-collection.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A state that loses this many records between two heartbeats is being collected. A guess. */
@@ -220,12 +228,6 @@ export const REPLACEMENT_PAGES_MAX = 32;
  */
 export const FIRST_PAGE_BYTES = 16_384;
 export const PAGE_GROWTH = 8;
-/**
- * A node whose timers lag is itself the reason why pages and gossip come slowly, and more sessions would only add work.
- * So above `lagMs`, its patience grows in proportion. Raising `timesMax` delays the repair of lost gossip, and
- * lets a slow liar delay the heal of a busy node for longer.
- */
-export const BUSY = { lagMs: 20, timesMax: 4 } as const;
 
 // ── catch-up.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────
 
@@ -239,6 +241,9 @@ export const CATCH_UP = { share: 1 / 100, recordsMin: 25, recordsMax: 500, looks
 
 /** After this many times `settleMs`, an arrival says nothing about the present. A guess: ticks are 0.5 s apart. */
 export const STALE_SETTLES = 4;
+/** The answer to a poll has a vector up to this size: below 60 KB as text. Beyond, sessions repeat some pushes. */
+export const POLLED_AUTHORS_MAX = 256;
+export const POLLED_RANGES_MAX = 2_048;
 
 // ── throughput-window.ts ─────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -16,6 +16,8 @@ export interface PeerSyncState {
   /** as it last said, over either lung */
   root: Digest | null;
   isHealing: boolean | null;
+  /** when its last heartbeat or answer to a poll arrived */
+  beaconAt: number;
   /** it has what was stored here at or before this serial, as equal roots have shown; 0: nothing is known */
   equalSerial: number;
   /** the same, as equal roots, version vectors or full comparisons have shown */
@@ -50,18 +52,19 @@ export interface PeerSyncState {
   backoffMs: number;
 }
 
-/** The state for a member that was just met: a session is due as soon as the roots differ. */
-export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions): PeerSyncState {
+/** The state for a member that was just met: a session is due as soon as the roots differ. `share` is random. */
+export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions, share: number): PeerSyncState {
   return {
     id,
     root: null,
     isHealing: null,
+    beaconAt: -Infinity,
     equalSerial: 0,
     equalSequence: 0,
     stability: new Stability(),
     settled: new Settled(),
     progress: new GossipProgress(),
-    full: new FullComparison(options),
+    full: new FullComparison(options, share),
     massCollection: new MassCollection(),
     disputes: new Disputes(step),
     unlikeSince: null,

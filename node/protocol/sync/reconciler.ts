@@ -31,7 +31,7 @@ import {
 } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
 import { Session, type SessionStart } from './session.ts';
-import { busyTimes, DonorSelector, type Task } from './donor-selector.ts';
+import { DonorSelector, type Task } from './donor-selector.ts';
 
 export interface ReconcilerModules {
   readonly step: Step;
@@ -57,12 +57,8 @@ export interface ReconcilerModules {
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
   /** this member's root has differed from ours for so long, in ms */
   readonly noteUnlike: (unlikeMs: number) => void;
-  /** how much later than usual heartbeats tell of a new root, in ms */
-  readonly beatDelayMs: () => number;
-  /** the same for polls */
-  readonly pollDelayMs: () => number;
-  /** how many times longer than usual gossip takes: 1 where all members are linked */
-  readonly stretch: () => number;
+  /** whether this author's records may reach us only because we poll */
+  readonly dependsOnPolls: (author: NodeId) => boolean;
 }
 
 const NO_DOTS = new VersionVector();
@@ -89,7 +85,7 @@ export class Reconciler {
   }
 
   meet(id: NodeId): void {
-    this.#peers.set(id, newPeerSyncState(id, this.#modules.step, this.#options));
+    this.#peers.set(id, newPeerSyncState(id, this.#modules.step, this.#options, this.#modules.rng()));
   }
 
   forget(id: NodeId): void {
@@ -177,6 +173,7 @@ export class Reconciler {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.isHealing = isHealing ?? false;
+    peer.beaconAt = this.#modules.step.now;
     peer.massCollection.hear(records, this.#modules.replica, this.#modules.step.now);
     if (vector !== null) {
       peer.settled.hear(vector, root);
@@ -196,6 +193,7 @@ export class Reconciler {
     peer.equalSerial = replica.lastSerial;
     peer.equalSequence = replica.vector.last(id);
     peer.stability.hearEqual(replica.lastSerial);
+    peer.full.onEqualRoots();
     peer.isUrgent = false;
     peer.unlikeSince = null;
     peer.catchUp = null;
@@ -264,8 +262,12 @@ export class Reconciler {
     peer.notBefore = Math.min(peer.notBefore, now + peer.backoffMs);
   }
 
-  /** The health of this member changed: earlier failures no longer count, so the backoff is reset. */
-  startOver(id: NodeId): void {
+  /**
+   * The health of this member changed: earlier failures no longer count, so the backoff is reset.
+   *
+   * @param isBack it was out of reach, and may have restarted with another state
+   */
+  startOver(id: NodeId, isBack: boolean): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.isUrgent = true;
@@ -273,7 +275,7 @@ export class Reconciler {
     peer.catchUp = null;
     peer.backoffMs = this.#options.sessionBackoffMinMs;
     peer.notBefore = this.#modules.step.now;
-    peer.full.startOver(peer.notBefore);
+    if (isBack) peer.full.startOver(peer.notBefore);
   }
 
   /** Records that were refused may be accepted now, so all members are asked again. */
@@ -327,7 +329,8 @@ export class Reconciler {
       SESSION_DEFAULTS,
     );
     this.#sessions.set(id, session);
-    step.emit({ type: 'divergence', peer: id, lung, local, remote });
+    // A routine comparison is no sign that anything is missing.
+    if (due?.full !== 'at_once') step.emit({ type: 'divergence', peer: id, lung, local, remote });
     this.#continue(session);
   }
 
@@ -371,32 +374,49 @@ export class Reconciler {
 
   /** @returns null if no session is due */
   #due(peer: PeerSyncState, unlikeSince: number): Pick<SessionStart, 'full'> | null {
-    const { now } = this.#modules.step;
+    const { step, replica } = this.#modules;
+    const { now } = step;
     const { settleAssistedMs, sessionsMax } = this.#options;
-    const { reach, replica, beatDelayMs, pollDelayMs, stretch } = this.#modules;
     // Comparing a long vector in every tick would take milliseconds, and no session may begin yet.
     if (now < peer.notBefore && replica.vector.size > BEACON_RANGES_MAX) return null;
-    const settleMs =
-      Math.max(stretch(), busyTimes(this.#modules.step)) * this.#options.settleMs + beatDelayMs();
+    const settleMs = step.scaledMs(this.#options.settleMs);
     const coming = (): VersionVector => this.#donors.elsewhere(peer);
     const isCarried = peer.progress.carries(
-      { now, unlikeSince, settleMs },
+      { now, unlikeSince, beaconAt: peer.beaconAt, settleMs },
       replica.vector,
       peer.settled,
       coming,
     );
-    const isAssisted = reach.isAssisted(peer.id);
     // A member that is no neighbour gets a single session, when it holds back tombstones.
     const isSingle = !this.#modules.isNeighbour(peer.id);
-    const needsDelta = !isCarried || peer.isUrgent || isAssisted || isSingle || this.isHealing;
+    const mustFetch = this.#mustFetch(peer);
+    const needsDelta = !isCarried || mustFetch || peer.isUrgent || isSingle || this.isHealing;
+    // Without the member's vector, only comparisons show which tombstones it has (stability.ts).
+    const isSuccessor = peer.settled.seen === null || peer.id === this.#successor();
     const isFull =
-      (isSingle || peer.full.isDue(now, unlikeSince, stretch())) &&
+      (isSingle || peer.full.isDue(now, unlikeSince, isSuccessor)) &&
       !peer.massCollection.isUnderWay(replica, now);
     if (!needsDelta && (!isFull || peer.progress.mayBeBehind)) return null;
-    const patienceMs = peer.isUrgent ? 0 : isAssisted ? settleAssistedMs + pollDelayMs() : settleMs;
-    if (now - unlikeSince < patienceMs || now < peer.notBefore) return null;
+    const waitMs = peer.isUrgent ? 0 : mustFetch ? step.scaledMs(settleAssistedMs) : settleMs;
+    if (now - unlikeSince < waitMs || now < peer.notBefore) return null;
     if (this.#sessions.has(peer.id) || this.#sessions.size >= sessionsMax) return null;
     return isFull ? { full: needsDelta ? 'after_delta' : 'at_once' } : {};
+  }
+
+  /** Whether the member has records that probably nobody pushes to us. Without its vector, its own ones may be such. */
+  #mustFetch({ id, settled }: PeerSyncState): boolean {
+    const { reach, replica, dependsOnPolls } = this.#modules;
+    if (!reach.isAssisted(id)) return false;
+    return (settled.lackingHere(replica.vector)?.authors() ?? [id]).some(dependsOnPolls);
+  }
+
+  /** The next neighbour within reach, on a ring in the order of the ids. */
+  #successor(): NodeId | undefined {
+    const { self, reach, isNeighbour } = this.#modules;
+    const ids = [...this.#peers.keys()]
+      .filter((id) => isNeighbour(id) && reach.lungFor(id) !== null)
+      .toSorted();
+    return ids.find((id) => id > self) ?? ids[0];
   }
 
   /** @returns null while the member reconciles with us, unless we lack more than it would send */
@@ -502,8 +522,8 @@ export class Reconciler {
   /** @param isSettled the session did what it could */
   #backOff(peer: PeerSyncState, isSettled: boolean): void {
     const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#options;
-    const { step, rng, stretch } = this.#modules;
-    peer.notBefore = step.now + jitter(stretch() * peer.backoffMs, SESSION_JITTER, rng);
+    const { step, rng } = this.#modules;
+    peer.notBefore = step.now + jitter(step.scaledMs(peer.backoffMs), SESSION_JITTER, rng);
     peer.backoffMs = isSettled ? sessionBackoffMinMs : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
   }
 

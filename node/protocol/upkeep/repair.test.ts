@@ -45,7 +45,7 @@ describe('the repair of lost bytes', () => {
 });
 
 function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void = () => undefined) {
-  const step = new Step(0);
+  const step = new Step();
   const asked: { readonly peer: NodeId; readonly atMs: number; readonly want: number }[] = [];
   const repair = new Repair({
     step,

@@ -28,7 +28,7 @@ describe('a crowded key', () => {
 function nodeOf(n: number, random: number, mayWrite = true) {
   const self = testIdentity(n);
   const replica = new Replica({ self: self.id, sign: (bytes) => self.sign(bytes) }, REPLICA_DEFAULTS);
-  const step = new Step(0);
+  const step = new Step();
   const siblingLimiter = new SiblingLimiter({ step, replica, rng: () => random, mayWrite: () => mayWrite });
   return {
     replica,

@@ -3,8 +3,10 @@
  * types.
  */
 import { TOLD_MEMBERS_MAX } from '../../../ports.ts';
+import { CodecError } from '../../../protocol/codec.ts';
 import type { Beacon } from '../../../protocol/inputs-effects.ts';
 import { isNodeId, type Digest, type NodeId } from '../../../protocol/ids.ts';
+import { VersionVector } from '../../../protocol/state/version-vector.ts';
 import type { SizeFailure } from '../../../protocol/sync/page-size.ts';
 import { parseJson, type Answer, type Call } from './member-client.ts';
 import { STATE_BYTES_MAX } from '../options.ts';
@@ -56,10 +58,21 @@ export function beaconIn(answer: Authenticated, endpoint: Endpoint, asked?: Dige
   if (typeof root !== 'string' || !/^[0-9a-f]{64}$/.test(root)) return null;
   const size = 'state_size' in state && Number.isSafeInteger(state.state_size) ? Number(state.state_size) : 0;
   endpoint.records = answer.records ?? Math.max(0, size);
-  return beaconOf(root as Digest, endpoint.records, answer);
+  const beacon = beaconOf(root as Digest, endpoint.records, answer);
+  return 'vector' in state ? { ...beacon, vector: vectorIn(state.vector) } : beacon;
 }
 
-/** HTTP answers do not contain the neighbours of the member, whether it rests, or its version vector. */
+/** @returns null unless it is a version vector in base64 */
+function vectorIn(field: unknown): VersionVector | null {
+  try {
+    return typeof field === 'string' ? VersionVector.decode(Buffer.from(field, 'base64')) : null;
+  } catch (error) {
+    if (error instanceof CodecError) return null;
+    throw error;
+  }
+}
+
+/** HTTP answers do not contain the neighbours of the member, or whether it rests. */
 function beaconOf(root: Digest, records: number, { wallMs, flags }: Authenticated): Beacon {
   return { root, records, wallMs, isWatching: false, isResting: false, ...flags, vector: null };
 }

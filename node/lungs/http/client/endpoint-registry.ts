@@ -186,10 +186,7 @@ export class EndpointRegistry {
     endpoint.cancelProbe = null;
     if (this.#state === 'stopped' || endpoint.isProbed || !this.has(endpoint)) return;
     endpoint.isProbed = true;
-    // A new node that is short of CPU accepts only a few connections a second. Probes that give up early would keep its
-    // queue full.
-    const limitMs = Math.max(this.#options.answerMs, endpoint.peer === null ? endpoint.probeMs : 0);
-    const call = getOf('probe', '', STATE_PATH, '', limitMs);
+    const call = getOf('probe', '', STATE_PATH, '', this.#options.answerMs);
     this.#modules.calls.run(call, async () => {
       const answer = await this.#modules.ask(endpoint, call);
       endpoint.isProbed = false;

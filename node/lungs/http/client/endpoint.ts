@@ -7,7 +7,10 @@ import type { ClientSession } from '../noise/client-session.ts';
 import type { LongPollPolicy } from './long-poll-policy.ts';
 import { isLoopbackHost, type Pool } from './proxies.ts';
 
-/** `EndpointRegistry` owns its fields, except `session` (`MemberClient`) and `records` (`beaconIn`). */
+/**
+ * `EndpointRegistry` owns its fields, except `session`, `backoffMs` and `isStalled` (`MemberClient`),
+ * and `records` (`beaconIn`).
+ */
 export interface Endpoint extends Pool {
   /** without a trailing slash */
   readonly url: string;
@@ -27,6 +30,10 @@ export interface Endpoint extends Pool {
   records: number | null;
   /** failures in a row */
   failures: number;
+  /** the least time limit of a call, ms: the process there is slow */
+  backoffMs: number;
+  /** the last call timed out although the other machine had accepted the connection */
+  isStalled: boolean;
   /** ms until the next probe, before jitter */
   probeMs: number;
   isProbed: boolean;
@@ -48,11 +55,20 @@ export function newEndpoint(given: Given): Endpoint {
     answeredAt: null,
     records: null,
     failures: 0,
+    backoffMs: 0,
+    isStalled: false,
     isProbed: false,
     cancelProbe: null,
     isRefusalLogged: false,
     isTwin: false,
   };
+}
+
+/** Whether the other machine has accepted a connection on which its process has not answered yet. */
+export function hasWaitingSocket({ agent }: Endpoint): boolean {
+  return Object.values(agent.sockets).some((sockets) =>
+    sockets?.some(({ readyState, bytesRead }) => readyState === 'open' && bytesRead === 0),
+  );
 }
 
 /** Closes the sockets that are idle now. */

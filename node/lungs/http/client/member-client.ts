@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import axios, { type AxiosResponse } from 'axios';
 import { EXCHANGE_BYTES_MAX, type Clock, type CountBytes, type TrafficKind } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { afterScaledTimeout, type Strain } from '../../overload.ts';
+import { afterScaledTimeout, backedOffMs, type Health } from '../../overload.ts';
 import { HOLDER_HEADER, TWINS_HEADER, type DuplicateIdDetector } from '../duplicate-ids.ts';
 import {
   flagsIn,
@@ -22,7 +22,7 @@ import {
 import { newCredentials, type Credentials } from '../noise/handshake.ts';
 import { encryptedBytesMax, type Message } from '../noise/message.ts';
 import { SessionStart } from '../noise/client-session.ts';
-import type { Endpoint } from './endpoint.ts';
+import { hasWaitingSocket, type Endpoint } from './endpoint.ts';
 import { SocketBytes } from '../socket-bytes.ts';
 
 export interface MemberClientModules {
@@ -31,7 +31,7 @@ export interface MemberClientModules {
   readonly keys: () => MemberKeys;
   readonly clock: Clock;
   readonly onBytes: CountBytes;
-  readonly strain: () => Strain;
+  readonly health: Health;
   /** the port at which this node answers HTTP, as seen by a member at that URL; null: none */
   readonly portFor: (url: string) => number | null;
   readonly duplicateIds?: DuplicateIdDetector;
@@ -113,27 +113,42 @@ export class MemberClient {
     this.#credentials = newCredentials({ id: modules.self, sign: modules.sign });
   }
 
-  /** Never rejects. */
+  /**
+   * Never rejects. While the member's process leaves connections waiting, only one call at a time is sent, and its time
+   * limit doubles (see `backedOffMs`). The others fail at once.
+   */
   async call(endpoint: Endpoint, call: Call): Promise<Answer> {
-    const { controller } = call;
-    const { clock, strain } = this.#modules;
-    const cancel = afterScaledTimeout(clock, call.timeoutMs, strain, () => controller.abort(TIME_IS_UP));
+    const { clock, health } = this.#modules;
+    if (endpoint.isStalled && hasWaitingSocket(endpoint))
+      return { kind: 'failed', reason: 'timeout: an earlier connection is still waiting', isCut: false };
+    const startedAt = clock.monotonicMs();
+    let isWaiting = false;
+    const limitMs = Math.max(call.timeoutMs, call.heldMs + endpoint.backoffMs);
+    const cancel = afterScaledTimeout(clock, limitMs, health, () => {
+      isWaiting = hasWaitingSocket(endpoint);
+      call.controller.abort(TIME_IS_UP);
+    });
+    const answer = await this.#withRetries(endpoint, call).finally(cancel);
+    if (answer.kind === 'aborted') return answer;
+    const isAlive = isWaiting || answer.kind === 'authenticated';
+    endpoint.backoffMs = isAlive
+      ? backedOffMs(Math.max(0, clock.monotonicMs() - startedAt - call.heldMs))
+      : 0;
+    endpoint.isStalled = isWaiting;
+    return answer;
+  }
+
+  async #withRetries(endpoint: Endpoint, call: Call): Promise<Answer> {
+    const { signal } = call.controller;
     const retried = new Set<Retryable['kind']>();
-    try {
-      for (;;) {
-        const attempt = await this.#attempt(endpoint, call);
-        if (controller.signal.reason === TIME_IS_UP) {
-          return { kind: 'failed', reason: 'timeout', isCut: false };
-        }
-        if (controller.signal.aborted) return { kind: 'aborted' };
-        if (attempt.kind !== 'lost-session' && attempt.kind !== 'stale-socket') return attempt;
-        if (retried.has(attempt.kind)) {
-          return { kind: 'failed', reason: `${attempt.kind}, twice`, isCut: attempt.kind === 'stale-socket' };
-        }
-        retried.add(attempt.kind);
-      }
-    } finally {
-      cancel();
+    for (;;) {
+      const attempt = await this.#attempt(endpoint, call);
+      if (signal.reason === TIME_IS_UP) return { kind: 'failed', reason: 'timeout', isCut: false };
+      if (signal.aborted) return { kind: 'aborted' };
+      if (attempt.kind !== 'lost-session' && attempt.kind !== 'stale-socket') return attempt;
+      if (retried.has(attempt.kind))
+        return { kind: 'failed', reason: `${attempt.kind}, twice`, isCut: attempt.kind === 'stale-socket' };
+      retried.add(attempt.kind);
     }
   }
 

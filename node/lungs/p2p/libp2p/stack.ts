@@ -41,8 +41,8 @@ const MESSAGE_ID_BYTES = 32;
 /** Longest time for which peers may be pruned from the mesh: one second, the minimum of gossipsub's wire format. */
 const PRUNE_BACKOFF_MS = 1000;
 
-/** Factor by which a strained node may exceed its usual times. */
-const STRAINED_TIMES = 5;
+/** Factor by which a overloaded node may exceed its usual times. */
+const OVERLOADED_TIMES = 5;
 
 /** Twice our own longest timeout (overload.ts), for the answer and for the handshake, and a margin. */
 const DIAL_LIMIT_MS = 40_000;
@@ -130,16 +130,16 @@ export async function assembleStack(modules: StackModules, options: P2pOptions):
       // The handshake limiter limits pending connections and chooses which to close.
       maxIncomingPendingConnections: Number.MAX_SAFE_INTEGER,
       inboundConnectionThreshold: options.connectionsMax,
-      // libp2p's own limits cannot grow with strain, and include the wait for a turn. So they are longer than ours,
+      // libp2p's own limits cannot follow local health, and include the wait for a turn. So they are longer than ours,
       // which apply first.
       addressDialTimeout: DIAL_LIMIT_MS,
-      inboundUpgradeTimeout: STRAINED_TIMES * options.handshakeTimeoutMs,
-      outboundStreamProtocolNegotiationTimeout: STRAINED_TIMES * options.streamTimeoutMs,
-      inboundStreamProtocolNegotiationTimeout: STRAINED_TIMES * options.streamTimeoutMs,
+      inboundUpgradeTimeout: OVERLOADED_TIMES * options.handshakeTimeoutMs,
+      outboundStreamProtocolNegotiationTimeout: OVERLOADED_TIMES * options.streamTimeoutMs,
+      inboundStreamProtocolNegotiationTimeout: OVERLOADED_TIMES * options.streamTimeoutMs,
       reconnectRetries: 0,
     },
     services: {
-      identify: identify({ timeout: STRAINED_TIMES * options.handshakeTimeoutMs }),
+      identify: identify({ timeout: OVERLOADED_TIMES * options.handshakeTimeoutMs }),
       gossip: gossipsub({
         globalSignaturePolicy: StrictNoSign,
         allowedTopics: [options.topic],

@@ -108,7 +108,7 @@ describe('the gate', () => {
     expect((await accept('inbound')).denied).toBe(false);
   });
 
-  it('uses longer times when this node is strained', async () => {
+  it('uses longer times when this node is overloaded', async () => {
     const { world, accept } = gateOf(SMALL, GREAT);
     world.times = 6;
     await accept('outbound');

@@ -40,7 +40,7 @@ export interface GateModules {
 export interface GateOptions {
   readonly raceMs: number;
   readonly aliveMs: number;
-  /** lengthens these times when this node is strained; default: unchanged */
+  /** lengthens these times when this node is overloaded; default: unchanged */
   readonly stretched?: (ms: number) => number;
 }
 

@@ -3,8 +3,6 @@ import { identityFrom } from '../../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { identityFromSeed } from '../../../protocol/state/signature.ts';
 import { Links } from './links.ts';
-import { CALM } from '../../overload.ts';
-import type { Strain } from '../../overload.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 
 const PEER = identityFrom(2).id;
@@ -77,11 +75,11 @@ describe('a link', () => {
     expect(world.told).toEqual(['gone', 'gone', 'gone', 'gone']);
   });
 
-  it('gets a longer timeout while this node is strained, even if it was calm when the connection opened', async () => {
+  it('gets a longer timeout while this node is overloaded, even if it was calm when the connection opened', async () => {
     const world = new FakeWorld();
     const connection = world.opens();
     await world.pass(500);
-    world.strain = { ...CALM, lagMs: 500 };
+    world.multiplier = 6;
     await world.pass(3_400);
     expect(connection.status).toBe('open');
     connection.gossips = true;
@@ -168,7 +166,7 @@ class FakeWorld {
   readonly told: string[] = [];
   readonly narrow: number[] = [];
   readonly outsiders = new Set<NodeId>();
-  strain: Strain = CALM;
+  multiplier = 1;
   readonly #stack = new EventTarget();
   #now = 0;
   #timers: { readonly at: number; readonly run: () => void }[] = [];
@@ -196,7 +194,7 @@ class FakeWorld {
         onGone: () => this.told.push('gone'),
         probeMtu: (connection) => (connection as unknown as FakeConnection).passage(),
         onMtuFailures: (_peer, times) => this.narrow.push(times),
-        strain: () => this.strain,
+        health: () => this.multiplier,
         isOutsider: (peer) => this.outsiders.has(peer),
       },
       OPTIONS,

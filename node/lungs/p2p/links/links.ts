@@ -10,8 +10,8 @@
 import type { Clock } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
-import { scaledTimeoutMs } from '../../overload.ts';
-import type { Strain } from '../../overload.ts';
+import { scaledMs } from '../../overload.ts';
+import type { Health } from '../../overload.ts';
 import type { Connection, Stack } from '../libp2p/types.ts';
 
 export interface LinksModules {
@@ -25,7 +25,7 @@ export interface LinksModules {
   readonly probeMtu: (connection: Connection) => Promise<void>;
   /** number of connections in a row on which small messages pass and large ones do not; 0: large ones pass again */
   readonly onMtuFailures: (peer: NodeId, times: number) => void;
-  readonly strain: () => Strain;
+  readonly health: Health;
   /** see `GateModules`. The operator may revoke a peer after it has connected but before it becomes a link */
   readonly isOutsider?: (peer: NodeId) => boolean;
 }
@@ -180,7 +180,7 @@ export class Links {
   #timeoutMs(peer: NodeId): number {
     const { gossipTimeoutMinMs, gossipTimeoutMaxMs } = this.#options;
     const ms = Math.min(gossipTimeoutMinMs * 2 ** this.#failuresOf(peer).unlinked, gossipTimeoutMaxMs);
-    return scaledTimeoutMs(ms, this.#modules.strain());
+    return scaledMs(ms, this.#modules.health());
   }
 
   #failuresOf(peer: NodeId): Failures {

@@ -1,7 +1,6 @@
 import { identityFrom } from '../../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
-import { CALM } from '../../overload.ts';
 import { AddressBook } from './address-book.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import type { Connection } from '../libp2p/types.ts';
@@ -70,7 +69,7 @@ describe('a P2P lung with a bounded view', () => {
 function lung(directions: Readonly<Record<number, Connection['direction']>>) {
   const clock = new HandClock();
   const [asked, closed]: [NodeId[], NodeId[]] = [[], []];
-  const wanted = new ActiveView({ clock, strain: () => CALM, onWanted: (peer) => asked.push(peer) });
+  const wanted = new ActiveView({ clock, health: () => 1, onWanted: (peer) => asked.push(peer) });
   const book = new AddressBook(
     idOf(9),
     () => 1,

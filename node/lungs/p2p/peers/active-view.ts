@@ -7,7 +7,7 @@
  */
 import type { Clock } from '../../../ports.ts';
 import { isNodeId, type NodeId } from '../../../protocol/ids.ts';
-import { pauseMs, type Strain } from '../../overload.ts';
+import { scaledMs, type Health } from '../../overload.ts';
 import type { AddressBook } from './address-book.ts';
 import type { Dialer } from './dialer.ts';
 import type { Links } from '../links/links.ts';
@@ -15,7 +15,7 @@ import type { Stack } from '../libp2p/types.ts';
 
 export interface ActiveViewModules {
   readonly clock: Clock;
-  readonly strain: () => Strain;
+  readonly health: Health;
   /** called when a member enters the view, so that its address can be looked up */
   readonly onWanted: (peer: NodeId) => void;
 }
@@ -73,7 +73,7 @@ export class ActiveView {
 
   #checkLater(): void {
     if (this.#cancel !== null || this.#parts === null || this.#view === null) return;
-    this.#cancel = this.#modules.clock.after(pauseMs(CHECK_MS, this.#modules.strain()), () => {
+    this.#cancel = this.#modules.clock.after(scaledMs(CHECK_MS, this.#modules.health()), () => {
       this.#cancel = null;
       if (this.#parts !== null && this.#view !== null) this.#check(this.#parts, [...this.#view]);
       this.#checkLater();

@@ -1,5 +1,4 @@
 import { identityFrom } from '../../../../test/contract/lung-kit.ts';
-import { CALM } from '../../overload.ts';
 import { AddressBook } from './address-book.ts';
 import type { AddressBookOptions } from './address-book.ts';
 import { parseAddress } from './multiaddrs.ts';
@@ -59,7 +58,7 @@ describe('an endpoint that the address book gives to a connected member, and tha
     const addresses = disputed();
     const dials = [1, 2, 3, 4].map((n) => {
       const due = addresses.takeDue(n * 2_000, 8, onlyPeer);
-      addresses.failed(A, n * 2_000, true);
+      addresses.failed(A, n * 2_000, { acceptedMs: 0 });
       return due.length;
     });
     expect(dials).toEqual([1, 1, 1, 0]);
@@ -107,7 +106,7 @@ describe('the address book', () => {
     for (let now = 0; now < 10_000; now += 10) {
       for (const { text } of addresses.takeDue(now, 8, nobody)) {
         if (text === A) dials += 1;
-        addresses.failed(text, now, true);
+        addresses.failed(text, now, { acceptedMs: 0 });
       }
     }
     expect(dials).toBe(3);
@@ -124,7 +123,7 @@ describe('the address book', () => {
     for (let now = 0; now < 4000; now += 10) {
       for (const { text } of addresses.takeDue(now, 8, nobody)) {
         dials.push(now);
-        addresses.failed(text, now, false);
+        addresses.failed(text, now, null);
       }
     }
     const gaps = dials.slice(1).map((at, i) => at - (dials[i] ?? 0));
@@ -159,7 +158,7 @@ describe('the address book', () => {
     let now = 0;
     const nextTimeout = (): number | undefined => {
       const [due] = addresses.takeDue((now += 1000), 8, nobody);
-      addresses.failed(A, now, true);
+      addresses.failed(A, now, { acceptedMs: 0 });
       return due?.timeoutMs;
     };
     return { addresses, nextTimeout };
@@ -179,7 +178,7 @@ describe('the address book', () => {
     addresses.add(B, 'found', 0, PEER, PEER);
     expect(addresses.takeDue(0, 8, nobody).length).toBe(1);
     expect(addresses.takeDue(0, 8, nobody).length).toBe(0);
-    addresses.failed(A, 10, false);
+    addresses.failed(A, 10, null);
     expect(addresses.takeDue(10, 8, nobody)).toEqual([expect.objectContaining({ text: B })]);
   });
 
@@ -240,24 +239,24 @@ describe('the address book', () => {
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
       addresses.takeDue(i * 1000, 8, nobody);
-      addresses.failed(A, i * 1000, true);
+      addresses.failed(A, i * 1000, { acceptedMs: 0 });
     }
     addresses.hurry(null, 5001);
     expect(addresses.nextDueAt(nobody)).toBe(5126);
   });
 });
 
-describe('the address book of a strained node', () => {
-  const strain = { ...CALM, lagMs: 480 };
+describe('the address book of an overloaded node', () => {
+  const multiplier = 8;
 
   it('dials an address at growing intervals, up to eight times the usual pause', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 40_000; now += 10) {
-      for (const { text } of addresses.takeDue(now, 8, nobody, strain)) {
+      for (const { text } of addresses.takeDue(now, 8, nobody, multiplier)) {
         dials.push(now);
-        addresses.failed(text, now, false);
+        addresses.failed(text, now, null);
       }
     }
     const gaps = dials.slice(1).map((at, i) => at - (dials[i] ?? 0));
@@ -268,18 +267,18 @@ describe('the address book of a strained node', () => {
     const addresses = pairedTable();
     addresses.add(A, 'configured', 0);
     addresses.add(B, 'configured', 0);
-    expect(addresses.takeDue(0, 8, nobody, strain).map(({ text }) => text)).toEqual([A]);
-    expect(addresses.nextDueAt(nobody, strain)).toBe(7680);
-    expect(addresses.takeDue(7679, 8, nobody, strain)).toEqual([]);
+    expect(addresses.takeDue(0, 8, nobody, multiplier).map(({ text }) => text)).toEqual([A]);
+    expect(addresses.nextDueAt(nobody, multiplier)).toBe(17_500);
+    expect(addresses.takeDue(17_499, 8, nobody, multiplier)).toEqual([]);
     expect(addresses.takeDue(100, 8, nobody).map(({ text }) => text)).toEqual([B]);
   });
 
   it('lets the other side dial first again after a connection is lost', () => {
     const addresses = pairedTable();
     addresses.add(B, 'configured', 0, PEER, PEER);
-    addresses.hurry(PEER, 60_000, strain);
-    expect(addresses.takeDue(62_000, 8, nobody, strain)).toEqual([]);
-    expect(addresses.takeDue(67_680, 8, nobody, strain).length).toBe(1);
+    addresses.hurry(PEER, 60_000, multiplier);
+    expect(addresses.takeDue(62_000, 8, nobody, multiplier)).toEqual([]);
+    expect(addresses.takeDue(77_500, 8, nobody, multiplier).length).toBe(1);
   });
 
   it('lets the other side dial first after a heal, also when calm, but not for long', () => {
@@ -296,11 +295,11 @@ describe('the address book of a strained node', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
-      addresses.takeDue(i * 10_000, 8, nobody, strain);
-      addresses.failed(A, i * 10_000, true);
+      addresses.takeDue(i * 10_000, 8, nobody, multiplier);
+      addresses.failed(A, i * 10_000, { acceptedMs: 0 });
     }
-    addresses.hurry(null, 50_001, strain);
-    expect(addresses.nextDueAt(nobody, strain)).toBe(51_001);
+    addresses.hurry(null, 50_001, multiplier);
+    expect(addresses.nextDueAt(nobody, multiplier)).toBe(51_001);
   });
 
   it('dials addresses that are due at once in a random order of its own', () => {

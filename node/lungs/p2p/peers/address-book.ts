@@ -13,8 +13,7 @@
  * can evict its own earlier claims, but not those of others.
  */
 import type { NodeId } from '../../../protocol/ids.ts';
-import { CALM, headStartMs, pauseMs } from '../../overload.ts';
-import type { Strain } from '../../overload.ts';
+import { backedOffMs, headStartMs, scaledMs } from '../../overload.ts';
 import { parseAddress } from './multiaddrs.ts';
 
 /**
@@ -40,6 +39,14 @@ export interface Address {
 export interface DueAddress extends Address {
   /** ms within which the dial must be answered */
   readonly timeoutMs: number;
+  /** the least ms to wait once the other machine has accepted the connection */
+  readonly backoffMs: number;
+}
+
+/** A dial that ran out of time. */
+export interface DialTimeout {
+  /** how long it waited after the other machine had accepted the connection; 0: that never happened */
+  readonly acceptedMs: number;
 }
 
 export interface AddressBookOptions {
@@ -69,6 +76,8 @@ interface Entry {
   dueAt: number;
   /** dials in a row that timed out */
   timeouts: number;
+  /** see `DueAddress` */
+  backoffMs: number;
   /** timeout that was enough for its last answer, ms; null: it never answered */
   enoughMs: number | null;
   readonly claims: Map<Source, Claim>;
@@ -127,7 +136,7 @@ export class AddressBook {
   readonly #ownEndpoints = new Set<string>();
 
   /**
-   * @param goesSecond whether the node at this endpoint should dial first when both are strained
+   * @param goesSecond whether the node at this endpoint should dial first when both are overloaded
    * @param isWanted whether the addresses of this member are dialled; null: those where nobody has answered yet
    */
   constructor(
@@ -192,6 +201,7 @@ export class AddressBook {
       delayMs: this.#options.redialMinMs,
       dueAt: now,
       timeouts: 0,
+      backoffMs: 0,
       enoughMs: null,
       claims: new Map(),
       wantedAt: now,
@@ -236,7 +246,7 @@ export class AddressBook {
     now: number,
     max: number,
     connected: (peer: NodeId) => boolean,
-    strain: Strain = CALM,
+    multiplier = 1,
     untriedMax = Infinity,
   ): readonly DueAddress[] {
     const busy = new Set<NodeId>();
@@ -248,7 +258,7 @@ export class AddressBook {
       if (entry.enoughMs === null) untried += 1;
     }
     const due = [...this.#entries.values()]
-      .filter((entry) => (this.#nextDialAt(entry, connected, strain) ?? Infinity) <= now)
+      .filter((entry) => (this.#nextDialAt(entry, connected, multiplier) ?? Infinity) <= now)
       .sort((a, b) => a.dueAt - b.dueAt || a.lot - b.lot);
     const taken: DueAddress[] = [];
     for (const entry of due) {
@@ -268,19 +278,25 @@ export class AddressBook {
       entry.checks = Math.max(0, entry.checks - 1);
       entry.isExplored = false;
       for (const claim of entry.claims.values()) claim.dials = Math.max(0, claim.dials - 1);
-      entry.dueAt = now + this.#jittered(pauseMs(entry.delayMs, strain));
+      entry.dueAt = now + this.#jittered(scaledMs(entry.delayMs, multiplier));
       // Checks are too rare to try each timeout in turn.
       const timeoutMs = isCheck ? Math.max(...this.#options.dialTimeoutsMs) : this.#timeoutMs(entry);
-      taken.push({ text: entry.text, origin: entry.origin, peer: entry.peer, timeoutMs });
+      taken.push({
+        text: entry.text,
+        origin: entry.origin,
+        peer: entry.peer,
+        timeoutMs,
+        backoffMs: entry.backoffMs,
+      });
     }
     return taken;
   }
 
   /** @returns the earliest time at which an address will be due, null when there is nothing to dial */
-  nextDueAt(connected: (peer: NodeId) => boolean, strain: Strain = CALM): number | null {
+  nextDueAt(connected: (peer: NodeId) => boolean, multiplier = 1): number | null {
     let next: number | null = null;
     for (const entry of this.#entries.values()) {
-      const dueAt = this.#nextDialAt(entry, connected, strain);
+      const dueAt = this.#nextDialAt(entry, connected, multiplier);
       if (dueAt !== null && (next === null || dueAt < next)) next = dueAt;
     }
     return next;
@@ -301,6 +317,7 @@ export class AddressBook {
     }
     entry.dialing = false;
     entry.timeouts = 0;
+    entry.backoffMs = 0;
     entry.failures = 0;
     if (entry.origin === 'told') entry.origin = 'found';
     this.#claim(entry, peer, peer, now);
@@ -308,8 +325,8 @@ export class AddressBook {
     entry.dueAt = now + this.#jittered(entry.delayMs);
   }
 
-  /** @param isTimeout nobody answered in time. The endpoint may be too far away for this timeout */
-  failed(text: string, now: number, isTimeout: boolean): void {
+  /** @param timeout null: it failed for another reason. Otherwise the endpoint may be distant, or its process slow */
+  failed(text: string, now: number, timeout: DialTimeout | null): void {
     const entry = this.#entryOf(text);
     if (entry === undefined) return;
     entry.dialing = false;
@@ -319,7 +336,8 @@ export class AddressBook {
       if (endpoint !== undefined) this.#entries.delete(endpoint);
       return;
     }
-    if (isTimeout) entry.timeouts += 1;
+    if (timeout !== null) entry.timeouts += 1;
+    entry.backoffMs = backedOffMs(timeout?.acceptedMs ?? 0);
     entry.delayMs = Math.min(entry.delayMs * GROWTH, this.#options.redialMaxMs);
     entry.dueAt = Math.max(entry.dueAt, now);
   }
@@ -342,9 +360,9 @@ export class AddressBook {
 
   /**
    * The network may have healed. Tries the addresses of this peer (null: all addresses) within `redialMinMs`, or later
-   * when this node is strained.
+   * when this node is overloaded.
    */
-  hurry(peer: NodeId | null, now: number, strain: Strain = CALM): void {
+  hurry(peer: NodeId | null, now: number, multiplier = 1): void {
     for (const entry of this.#entries.values()) {
       if (peer !== null && entry.peer !== peer) continue;
       // `forget` may not have run for a long time while the member was connected.
@@ -353,7 +371,7 @@ export class AddressBook {
       if (peer !== null && ownerOf(entry) === peer) entry.wantedAt = now;
       entry.checkAt = now;
       entry.delayMs = this.#options.redialMinMs;
-      entry.dueAt = Math.min(entry.dueAt, now + this.#jittered(pauseMs(entry.delayMs, strain)) / 2);
+      entry.dueAt = Math.min(entry.dueAt, now + this.#jittered(scaledMs(entry.delayMs, multiplier)) / 2);
     }
   }
 
@@ -427,12 +445,12 @@ export class AddressBook {
   }
 
   /** @returns null when it needs no dial */
-  #nextDialAt(entry: Entry, connected: (peer: NodeId) => boolean, strain: Strain): number | null {
+  #nextDialAt(entry: Entry, connected: (peer: NodeId) => boolean, multiplier: number): number | null {
     const { dialing, proven, checks, claimedAt, checkAt } = entry;
     if (dialing) return null;
-    if (this.#isNeeded(entry, connected)) return this.#dueAt(entry, strain);
+    if (this.#isNeeded(entry, connected)) return this.#dueAt(entry, multiplier);
     if (checks === 0 || claimedAt === null || !this.#isMissed(entry, proven, connected)) return null;
-    const dueAt = Math.max(this.#dueAt(entry, strain), claimedAt + CLAIM_TRUSTED_MS);
+    const dueAt = Math.max(this.#dueAt(entry, multiplier), claimedAt + CLAIM_TRUSTED_MS);
     return isPaced(entry) ? Math.max(dueAt, checkAt) : dueAt;
   }
 
@@ -458,10 +476,10 @@ export class AddressBook {
     return dialTimeoutsMs[timeouts % dialTimeoutsMs.length] ?? dialTimeoutsMs[0];
   }
 
-  /** When both nodes of a pair are strained, one of them gets a head start. */
-  #dueAt({ text, dueAt: plannedAt, wantedAt, yieldsUntil }: Entry, strain: Strain): number {
+  /** When both nodes of a pair are overloaded, one of them gets a head start. */
+  #dueAt({ text, dueAt: plannedAt, wantedAt, yieldsUntil }: Entry, multiplier: number): number {
     const dueAt = Math.max(plannedAt, yieldsUntil);
-    const startMs = headStartMs(strain);
+    const startMs = headStartMs(multiplier);
     if (startMs === 0 || wantedAt + startMs <= dueAt) return dueAt;
     return this.#goesSecond(parseAddress(text)?.endpoint ?? text) ? wantedAt + startMs : dueAt;
   }

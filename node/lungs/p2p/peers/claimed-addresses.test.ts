@@ -50,7 +50,7 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
         claim(book, now);
         if (book.takeDue(now, 8, onlyLiar).length === 0) continue;
         times.push(now / 1_000);
-        book.failed(ENDPOINT, now, true);
+        book.failed(ENDPOINT, now, { acceptedMs: 0 });
       }
       expect(times).toEqual([3, 4, 6, 10, 18, 34, 64, 94, 124]);
     },
@@ -60,14 +60,14 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
     const book = rarelyChecked();
     for (const now of [100_000, 130_000, 160_000]) {
       expect(book.takeDue(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
-      book.failed(ENDPOINT, now, true);
+      book.failed(ENDPOINT, now, { acceptedMs: 0 });
     }
   });
 
   it('is dialled at once, and at the usual pace, when the link is lost', () => {
     const book = rarelyChecked();
     expect(book.takeDue(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
-    book.failed(ENDPOINT, 40_000, true);
+    book.failed(ENDPOINT, 40_000, { acceptedMs: 0 });
     expect(book.nextDueAt(() => false)).toBe(41_000);
   });
 
@@ -83,7 +83,7 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
     expect(book.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
     book.again(ENDPOINT, 40_250);
     expect(book.takeDue(40_250, 8, onlyLiar)).toHaveLength(1);
-    book.failed(ENDPOINT, 41_000, true);
+    book.failed(ENDPOINT, 41_000, { acceptedMs: 0 });
     expect(book.nextDueAt(onlyLiar)).toBe(70_250);
   });
 
@@ -320,7 +320,7 @@ function failedDials(
     meanwhile?.(now);
     for (const { text } of book.takeDue(now, 8, connected)) {
       dials.push(text);
-      book.failed(text, now, false);
+      book.failed(text, now, null);
     }
   }
   return dials;

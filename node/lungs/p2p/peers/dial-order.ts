@@ -1,5 +1,5 @@
 /**
- * Decides which node of a pair dials first when both are strained. If both dialled at once, they would pay for two
+ * Decides which node of a pair dials first when both are overloaded. If both dialled at once, they would pay for two
  * handshakes and keep one. Each knows both addresses: it dials the other's and listens on its own. A hash of the two
  * decides, so that every node dials half of the others and waits for the other half.
  *

@@ -1,16 +1,15 @@
 /**
- * One dial with two timeouts. The first is short and lasts until the other process sends anything, so that a cut costs
- * little and the next SYN goes out soon. The second is longer and covers the handshake, because a process that answered
- * is alive and only busy. If this node turns out to be strained, it waits longer, because the answer may have arrived
- * unread.
+ * One dial. Its first timeout is short, so that a cut costs little and the next SYN goes out soon. Once the other
+ * machine has accepted the connection, the dial waits longer with each failure. The handshake gets more time again,
+ * because a process that answered is alive and only busy.
  */
 import type { Clock } from '../../../ports.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
-import type { DueAddress } from './address-book.ts';
+import type { DialTimeout, DueAddress } from './address-book.ts';
 import type { DialOutcome } from './dialer.ts';
 import { isHandshakeFailure, reasonOf } from '../libp2p/errors.ts';
 import { afterScaledTimeout } from '../../overload.ts';
-import type { Strain } from '../../overload.ts';
+import type { Health } from '../../overload.ts';
 import { ACCEPTED, UNGREETED } from '../libp2p/stack.ts';
 import type { HandshakeFailures } from '../links/handshake-failures.ts';
 import type { Stack } from '../libp2p/types.ts';
@@ -23,7 +22,7 @@ export interface DialModules {
   /** the other process has answered, and the handshake begins */
   readonly onHandshake: (address: DueAddress) => void;
   readonly handshakeFailures: HandshakeFailures;
-  readonly strain: () => Strain;
+  readonly health: Health;
 }
 
 export interface DialOptions {
@@ -45,17 +44,23 @@ export async function dialOnce(
   accepted: () => void,
   abandoned: AbortSignal,
 ): Promise<DialOutcome> {
-  const { stack, clock, stop, onHandshake, handshakeFailures, strain } = modules;
+  const { stack, clock, stop, onHandshake, handshakeFailures, health } = modules;
   const abort = new AbortController();
   const giveUp = (): void => abort.abort(new Error('dial timed out'));
   const startedAt = clock.monotonicMs();
   let answeredMs: number | null = null;
-  let isTimeout = false;
+  let acceptedAt: number | null = null;
+  let timeout: DialTimeout | null = null;
   let ungreeted: unknown = null;
-  let cancel = afterScaledTimeout(clock, address.timeoutMs, strain, () => {
-    isTimeout = true;
-    giveUp();
-  });
+  let cancel = (): void => undefined;
+  const limitTo = (ms: number): void => {
+    cancel();
+    cancel = afterScaledTimeout(clock, ms, health, () => {
+      timeout = { acceptedMs: acceptedAt === null ? 0 : clock.monotonicMs() - acceptedAt };
+      giveUp();
+    });
+  };
+  limitTo(address.timeoutMs);
   stop.addEventListener('abort', giveUp);
   abandoned.addEventListener('abort', giveUp);
   try {
@@ -63,25 +68,28 @@ export async function dialOnce(
       signal: abort.signal,
       onProgress: (event) => {
         const type: string = event.type;
-        if (type === ACCEPTED) accepted();
+        if (type === ACCEPTED) {
+          acceptedAt = clock.monotonicMs();
+          limitTo(Math.max(address.timeoutMs, address.backoffMs));
+          accepted();
+        }
         if (type === UNGREETED && !abort.signal.aborted) ungreeted = event.detail;
         if (type !== ANSWERED) return;
         answeredMs = clock.monotonicMs() - startedAt;
-        cancel();
-        cancel = afterScaledTimeout(clock, options.handshakeTimeoutMs, strain, giveUp);
+        limitTo(Math.max(options.handshakeTimeoutMs, address.backoffMs));
         onHandshake(address);
       },
     });
     const peer = connection.remotePeer.toString();
     return isNodeId(peer)
       ? { kind: 'member', peer, answeredMs }
-      : { kind: 'failed', reason: `${peer} is not an Ed25519 peer`, isTimeout };
+      : { kind: 'failed', reason: `${peer} is not an Ed25519 peer`, timeout };
   } catch (error) {
     const reason = ungreeted === null ? reasonOf(error) : whyUngreeted(ungreeted, error);
     if (/dial self/i.test(reason)) return { kind: 'self' };
     if (isHandshakeFailure(ungreeted)) handshakeFailures.seen(address.text, reason);
     else if (isHandshakeFailure(error)) handshakeFailures.brokeOff(address.text, reason);
-    return { kind: 'failed', reason, isTimeout };
+    return { kind: 'failed', reason, timeout };
   } finally {
     cancel();
     stop.removeEventListener('abort', giveUp);

@@ -1,7 +1,6 @@
-/** Limits of concurrent dials, depending on the strain of the node. */
+/** Limits of concurrent dials, depending on the node's local health multiplier. */
 import { identityFrom, silentLogger } from '../../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
-import { CALM } from '../../overload.ts';
 import { AddressBook } from './address-book.ts';
 import type { DialOutcome } from './dialer.ts';
 import { Dialer } from './dialer.ts';
@@ -11,11 +10,11 @@ const endpoints = Array.from({ length: 20 }, (_, i) => `/ip4/10.0.0.${i + 1}/tcp
 
 describe('the dialer', () => {
   it.each([
-    [0, 16],
-    [240, 4],
-    [2_000, 1],
-  ])('dials, with timers %d ms late, %d of twenty at once', (lagMs, count) => {
-    const world = new World(lagMs);
+    [1, 16],
+    [4, 4],
+    [9, 2],
+  ])('dials, with a multiplier of %d, %d of twenty at once', (multiplier, count) => {
+    const world = new World(multiplier);
     world.accepts();
     expect(world.underWay).toBe(count);
     world.clock.pass(60_000);
@@ -23,32 +22,31 @@ describe('the dialer', () => {
   });
 
   it('starts the next dial when a connection has become a link', async () => {
-    const world = new World(2_000);
+    const world = new World(9);
     world.accepts();
     await world.ends({ kind: 'member', peer: identityFrom(2).id, answeredMs: 900 });
-    expect(world.dialled).toBe(2);
-    expect(world.answers).toEqual([900]);
+    expect(world.dialled).toBe(3);
   });
 
   it('waits while connections become links, but always allows one dial', () => {
-    const world = new World(240, 4);
+    const world = new World(4, 4);
     expect(world.underWay).toBe(1);
   });
 
   it.each([
-    [7, 0, 16],
-    [8, 0, 1],
-    [8, 120, 1],
-    [8, 121, 0],
-  ])('with %d links and timers %d ms late dials %d new endpoints at once', (links, lagMs, count) => {
-    const world = new World(lagMs, 0, links);
+    [7, 1, 16],
+    [8, 1, 1],
+    [8, 1.4, 1],
+    [8, 1.5, 0],
+  ])('with %d links and a multiplier of %d dials %d new endpoints at once', (links, multiplier, count) => {
+    const world = new World(multiplier, 0, links);
     world.accepts();
     world.clock.pass(60_000);
     expect(world.underWay).toBe(count);
   });
 
   it('dials endpoints of earlier members however many links it has', async () => {
-    const world = new World(0, 0, 0);
+    const world = new World(1, 0, 0);
     for (let n = 0; n < endpoints.length; n += 1)
       await world.ends({ kind: 'member', peer: identityFrom(n + 2).id, answeredMs: 9 });
     world.links = 8;
@@ -58,7 +56,7 @@ describe('the dialer', () => {
   });
 
   it('dials again what stays silent after the network has healed somewhere, every other time', async () => {
-    const world = new World(0);
+    const world = new World(1);
     world.accepts(1);
     world.dialer.healed();
     world.clock.pass(249);
@@ -74,18 +72,18 @@ describe('the dialer', () => {
   });
 
   it('does not let silent machines delay other dials', () => {
-    const world = new World(2_000);
-    expect(world.underWay).toBe(1);
+    const world = new World(9);
+    expect(world.underWay).toBe(2);
     world.clock.pass(60_000);
     expect(world.underWay).toBe(DIALS_MAX);
   });
 
   it('does not count a dial that reached a connected member as silence of a configured address', async () => {
     const [seed = ''] = endpoints;
-    const world = new World(0, 0, 0, [seed]);
+    const world = new World(1, 0, 0, [seed]);
     const failsAfter = async (ms: number): Promise<void> => {
       world.clock.pass(ms);
-      await world.ends({ kind: 'failed', reason: 'refused', isTimeout: false });
+      await world.ends({ kind: 'failed', reason: 'refused', timeout: null });
     };
     world.dialer.occupied(seed, identityFrom(2).id);
     await failsAfter(0);
@@ -97,7 +95,6 @@ describe('the dialer', () => {
 });
 
 class World {
-  readonly answers: number[] = [];
   readonly warnings: string[] = [];
   dialled = 0;
   readonly clock = new HandClock();
@@ -107,7 +104,7 @@ class World {
 
   links: number;
 
-  constructor(lagMs: number, becoming = 0, links = 0, seeds = endpoints) {
+  constructor(multiplier: number, becoming = 0, links = 0, seeds = endpoints) {
     this.links = links;
     const book = new AddressBook(identityFrom(1).id, () => 0.5, {
       dialTimeoutsMs: [500],
@@ -129,14 +126,13 @@ class World {
             this.#dials.push({ accepted, end });
             abandoned.addEventListener('abort', () => {
               this.abandonedEndpoints.push(address.text);
-              end({ kind: 'failed', reason: 'abandoned', isTimeout: false });
+              end({ kind: 'failed', reason: 'abandoned', timeout: null });
             });
           }),
         connected: () => false,
         becoming: () => becoming,
         links: () => this.links,
-        strain: () => ({ ...CALM, lagMs }),
-        onAnswered: (answeredMs) => this.answers.push(answeredMs),
+        health: () => multiplier,
       },
       { dialsMax: DIALS_MAX },
     );

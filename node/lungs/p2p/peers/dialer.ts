@@ -5,16 +5,16 @@
 import type { Clock, Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { UnreachableLog } from '../../unreachable-log.ts';
-import type { AddressBook, DueAddress } from './address-book.ts';
-import { atOnce, pauseMs, untriedAtOnce } from '../../overload.ts';
-import type { Strain } from '../../overload.ts';
+import type { AddressBook, DialTimeout, DueAddress } from './address-book.ts';
+import { atOnce, scaledMs, untriedAtOnce } from '../../overload.ts';
+import type { Health } from '../../overload.ts';
 
 /** Who answered a dial. `answeredMs`: until its first bytes; null: not measured. */
 export type DialOutcome =
   /** the member is connected now, or was already connected through another address */
   | { readonly kind: 'member'; readonly peer: NodeId; readonly answeredMs: number | null }
   | { readonly kind: 'self' }
-  | { readonly kind: 'failed'; readonly reason: string; readonly isTimeout: boolean };
+  | { readonly kind: 'failed'; readonly reason: string; readonly timeout: DialTimeout | null };
 
 export interface DialerModules {
   readonly clock: Clock;
@@ -30,9 +30,7 @@ export interface DialerModules {
   readonly becoming: () => number;
   /** number of links */
   readonly links: () => number;
-  readonly strain: () => Strain;
-  /** @param answeredMs how long a member took to answer */
-  readonly onAnswered: (answeredMs: number) => void;
+  readonly health: Health;
 }
 
 /** A dial that the other machine has not accepted yet. */
@@ -86,16 +84,16 @@ export class Dialer {
     this.#cancelTimer = null;
     if (!this.#running) return;
     const { book, clock, connected, links } = this.#modules;
-    const strain = this.#modules.strain();
+    const multiplier = this.#modules.health();
     const now = clock.monotonicMs();
     book.forget(now, connected);
-    const untriedMax = untriedAtOnce(this.#dialsMax, links(), strain);
-    const due = book.takeDue(now, this.#free(strain), connected, strain, untriedMax);
+    const untriedMax = untriedAtOnce(this.#dialsMax, links(), multiplier);
+    const due = book.takeDue(now, this.#free(multiplier), connected, multiplier, untriedMax);
     for (const address of due) void this.#dial(address);
     if (this.#underWay >= this.#dialsMax) return;
-    const next = book.nextDueAt(connected, strain);
-    const isFree = this.#free(strain) > 0 && untriedMax === this.#dialsMax;
-    const napMs = isFree ? SHORTEST_NAP_MS : pauseMs(FULL_NAP_MS, strain);
+    const next = book.nextDueAt(connected, multiplier);
+    const isFree = this.#free(multiplier) > 0 && untriedMax === this.#dialsMax;
+    const napMs = isFree ? SHORTEST_NAP_MS : scaledMs(FULL_NAP_MS, multiplier);
     if (next !== null) this.#cancelTimer = clock.after(Math.max(napMs, next - now), () => this.wake());
   }
 
@@ -105,10 +103,10 @@ export class Dialer {
    * abandoned; otherwise a peer that keeps reconnecting could stop this node from ever reaching a distant member.
    */
   healed(): void {
-    const { clock, strain } = this.#modules;
+    const { clock, health } = this.#modules;
     const now = clock.monotonicMs();
     for (const [address, dial] of this.#silent) {
-      const lostAt = dial.startedAt + pauseMs(LOST_MS, strain());
+      const lostAt = dial.startedAt + scaledMs(LOST_MS, health());
       clock.after(Math.max(0, lostAt - now), () => {
         if (this.#silent.get(address) !== dial) return;
         this.#silent.delete(address);
@@ -126,14 +124,14 @@ export class Dialer {
   }
 
   /** At least one dial is always allowed. Otherwise inbound connections could keep this node from ever dialling. */
-  #free(strain: Strain): number {
+  #free(multiplier: number): number {
     const busy = this.#costly + this.#modules.becoming();
-    const free = atOnce(this.#dialsMax, strain) - busy;
+    const free = atOnce(this.#dialsMax, multiplier) - busy;
     return Math.min(this.#dialsMax - this.#underWay, Math.max(free, this.#costly === 0 ? 1 : 0));
   }
 
   async #dial(address: DueAddress): Promise<void> {
-    const { book, clock, logger, dial, onAnswered, strain } = this.#modules;
+    const { book, clock, logger, dial, health } = this.#modules;
     this.#underWay += 1;
     this.#costly += 1;
     let cost = 1;
@@ -141,7 +139,7 @@ export class Dialer {
       this.#costly += to - cost;
       cost = to;
     };
-    const cancel = clock.after(pauseMs(SILENT_MS, strain()), () => {
+    const cancel = clock.after(scaledMs(SILENT_MS, health()), () => {
       setCost(0);
       this.wake();
     });
@@ -167,7 +165,6 @@ export class Dialer {
     const now = clock.monotonicMs();
     switch (outcome.kind) {
       case 'member':
-        if (outcome.answeredMs !== null) onAnswered(outcome.answeredMs);
         book.proven(address.text, outcome.peer, now, outcome.answeredMs);
         this.#unreachable.answered(address.text);
         break;
@@ -179,7 +176,7 @@ export class Dialer {
           book.again(address.text, now);
           break;
         }
-        book.failed(address.text, now, outcome.isTimeout);
+        book.failed(address.text, now, outcome.timeout);
         if (!this.#running) break;
         logger.debug('dial failed', { tag: TAG, address: address.text, reason: outcome.reason });
         if (isOccupied) this.#unreachable.answered(address.text);

@@ -5,7 +5,7 @@
  */
 import type { Clock } from '../../../ports.ts';
 import type { Beacon } from '../../../protocol/inputs-effects.ts';
-import { ByteReader, ByteWriter, CodecError } from '../../../protocol/codec.ts';
+import { ByteWriter, CodecError } from '../../../protocol/codec.ts';
 import type { Digest, NodeId } from '../../../protocol/ids.ts';
 import { isNodeId } from '../../../protocol/ids.ts';
 import { VersionVector } from '../../../protocol/state/version-vector.ts';
@@ -289,10 +289,7 @@ function flagsOf(flags: number): Pick<Beacon, 'isWatching' | 'isResting' | 'isHe
 
 function vectorOf(bytes: Uint8Array): VersionVector {
   try {
-    const reader = new ByteReader(bytes);
-    const vector = VersionVector.read(reader);
-    reader.end();
-    return vector;
+    return VersionVector.decode(bytes);
   } catch (error) {
     if (error instanceof CodecError) throw new FrameError(`beat: ${error.reason}`);
     throw error;
