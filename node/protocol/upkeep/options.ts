@@ -75,6 +75,16 @@ export const UPKEEP_DEFAULTS: UpkeepOptions = {
   scrubPauseMs: 60_000,
 };
 
+// ── own-clock.ts ─────────────────────────────────────────────────────────────────────────────────────────────────────
+
+/** The wall clock has jumped when it has moved this far against the monotonic one. A guess: NTP's steps are smaller. */
+export const CLOCK_JUMP_MS = 5_000;
+/**
+ * Reports that arrive this soon after a jump may have waited in a socket while the machine slept. A guess. Raising it
+ * lets a node whose clock was set wrong accept writes for longer.
+ */
+export const JUMP_BACKLOG_MS = 1_000;
+
 // ── record-filter.ts ─────────────────────────────────────────────────────────────────────────────────────────────────
 
 /**

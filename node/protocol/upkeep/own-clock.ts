@@ -6,6 +6,9 @@
  * catches up: new stamps follow the clock again. It rewrites its own records with such stamps, so that newcomers accept
  * them. It does so only after peers have confirmed the clock, and after a delay in which sessions can bring records
  * that replace them.
+ *
+ * A jump of the wall clock may be a mistake, a correction or the end of a sleep, and the node cannot tell which. So
+ * reports from before a jump may confirm the clock, but never condemn it.
  */
 import type { NodeId } from '../ids.ts';
 import type { ClockReport } from '../read-view.ts';
@@ -13,7 +16,7 @@ import { isTooFarAhead } from '../state/clock.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import type { UpkeepOptions } from './options.ts';
+import { CLOCK_JUMP_MS, JUMP_BACKLOG_MS, type UpkeepOptions } from './options.ts';
 
 export interface OwnClockModules {
   readonly step: Step;
@@ -31,12 +34,13 @@ export class OwnClock {
   readonly #modules: OwnClockModules;
   readonly #options: UpkeepOptions;
   readonly #aheadMaxMs: number;
-  /**
-   * Each peer's wall clock minus our monotonic one, so that a jump of our own wall clock shows at once; and when it was
-   * reported, ms monotonic.
-   */
+  /** Each peer's wall clock minus our monotonic one, and when it was reported, ms monotonic. */
   readonly #peers = new Map<NodeId, { readonly leadMs: number; readonly at: number }>();
   #verdict: ClockVerdict = { isSane: true, offsetMs: 0 };
+  /** our wall clock minus our monotonic one since the last jump, and when that was last seen; null: never */
+  #own: { readonly leadMs: number; readonly at: number } | null = null;
+  /** reports that arrived earlier may have been sent before the last jump, ms monotonic */
+  #currentFrom = -Infinity;
   /** the last median of the clocks minus our monotonic one; null: there was none since the start */
   #agreedLeadMs: number | null = null;
   /** since when stamps have been ahead of a clock that no peer confirms, ms monotonic */
@@ -58,6 +62,7 @@ export class OwnClock {
   /** A peer reported its clock. */
   hear(id: NodeId, wallMs: number): void {
     const { now } = this.#modules.step;
+    this.#detectJump();
     this.#peers.set(id, { leadMs: wallMs - now, at: now });
   }
 
@@ -84,20 +89,22 @@ export class OwnClock {
   /** @returns own records that were rewritten, to be spread as writes */
   judge(): readonly SignedRecord[] {
     const { step, hasMembers, mayJudge } = this.#modules;
-    const offsets: number[] = [];
+    this.#detectJump();
+    const [offsets, current]: [number[], number[]] = [[], []];
     for (const [id, { leadMs, at }] of this.#peers) {
       if (step.now - at >= this.#options.clockFreshMs) continue;
       // mutation point: clock-votes
       if (!mayJudge(id)) continue;
       offsets.push(leadMs + step.now - step.wallMs);
+      if (at >= this.#currentFrom) current.push(leadMs + step.now - step.wallMs);
     }
+    const isConfirmed = judgeClock(offsets, this.#aheadMaxMs).isSane;
+    const votes = isConfirmed ? offsets : current;
     // While no peer reports its clock, the last verdict stands.
-    if (offsets.length === 0 && hasMembers()) return this.#follow(false);
-    const verdict = judgeClock(offsets, this.#aheadMaxMs);
-    if (verdict.isSane !== this.#verdict.isSane) step.emit({ type: 'clock', ...verdict });
-    this.#verdict = verdict;
-    this.#agreedLeadMs = step.wallMs - verdict.offsetMs - step.now;
-    return this.#follow(true);
+    if (votes.length === 0 && hasMembers()) return this.#follow(false);
+    this.#setVerdict(judgeClock(votes, this.#aheadMaxMs));
+    this.#agreedLeadMs = step.wallMs - this.#verdict.offsetMs - step.now;
+    return this.#follow(isConfirmed);
   }
 
   /**
@@ -113,6 +120,23 @@ export class OwnClock {
   /** Judges again if our clock was set since the last tick, so that stamps are ahead of it. */
   judgeIfSet(): readonly SignedRecord[] {
     return this.#stampLeadMs() > this.#aheadMaxMs ? this.judge() : [];
+  }
+
+  /** A long pause counts as a jump too: the monotonic clock goes on while a process is frozen. */
+  #detectJump(): void {
+    const { now, wallMs } = this.#modules.step;
+    const { leadMs, at } = this.#own ?? { leadMs: wallMs - now, at: now };
+    const hasJumped =
+      Math.abs(wallMs - now - leadMs) > CLOCK_JUMP_MS || now - at > this.#options.clockFreshMs;
+    this.#own = { leadMs: hasJumped ? wallMs - now : leadMs, at: now };
+    if (!hasJumped) return;
+    this.#currentFrom = now + JUMP_BACKLOG_MS;
+    this.#setVerdict({ isSane: true, offsetMs: 0 });
+  }
+
+  #setVerdict(verdict: ClockVerdict): void {
+    if (verdict.isSane !== this.#verdict.isSane) this.#modules.step.emit({ type: 'clock', ...verdict });
+    this.#verdict = verdict;
   }
 
   /** Brings stamps back in line with the clock, see above. @param isProven peers confirm the clock */
