@@ -32,6 +32,62 @@ describe('a member that refuses a record for its stamp', () => {
   });
 });
 
+describe('a node that is cut off when its own clock jumps', () => {
+  it.each([
+    ['after a night asleep', 2, 8 * HOUR_MS],
+    ['after a nap', 3, 90_000],
+    ['backwards', 3, -HOUR_MS],
+  ])('accepts writes: %s', (_why, nodes, jumpMs) => {
+    const { world, hosts } = steady(nodes);
+    world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+    for (const host of hosts) host.clockOffsetMs = jumpMs;
+    // Stamps that are ahead of the clock stop writes for half a minute.
+    world.runTo(world.now + (jumpMs < 0 ? 40_000 : 2_000));
+    const outcomes = [write(hosts, 0, 'a', '1')];
+    world.runTo(world.now + 90_000);
+    outcomes.push(write(hosts, 0, 'b', '1'));
+    world.runTo(world.now + 1_000);
+    expect(outcomes.map((outcome) => outcome()?.ok)).toEqual([true, true]);
+    world.rule = () => 'pass';
+    settle(world, hosts);
+    expect(valuesOf(hosts, 'a')).toEqual(hosts.map(() => '1'));
+  });
+
+  it('does not trust the reports that waited in its sockets while it slept', () => {
+    const { world, hosts } = steady(2);
+    at(hosts, 0).clockOffsetMs = 8 * HOUR_MS;
+    world.runTo(world.now + 700);
+    world.rule = () => 'drop';
+    world.runTo(world.now + 5_000);
+    expect(at(hosts, 0).core.clock().isSane).toBe(true);
+  });
+
+  it('keeps the verdict on a wrong clock until that clock is set', () => {
+    const { world, hosts } = steady(3);
+    const wrong = at(hosts, 0);
+    wrong.clockOffsetMs = HOUR_MS;
+    world.runTo(world.now + 3_000);
+    world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+    world.runTo(world.now + 60_000);
+    expect(wrong.core.clock().isSane).toBe(false);
+    wrong.clockOffsetMs = 0;
+    world.runTo(world.now + 2_000);
+    expect(wrong.core.clock().isSane).toBe(true);
+  });
+});
+
+it('a node names the absent member that its tombstones wait for', () => {
+  const { world, hosts } = steady(3);
+  at(hosts, 2).kill();
+  write(hosts, 0, 'k', '1');
+  world.runTo(world.now + 30_000);
+  const { core } = at(hosts, 0);
+  expect(core.awaitedByTombstones()).toEqual([]);
+  at(hosts, 0).write([{ key: 'k', value: null }], () => {});
+  world.runTo(world.now + 30_000);
+  expect(core.awaitedByTombstones()).toEqual([at(hosts, 2).id]);
+});
+
 describe('a clock that was ahead', () => {
   it('is forgotten with its stamps, also when the node is restarted after it was put right', () => {
     const { world, hosts } = steady(3);

@@ -147,6 +147,11 @@ describe('a wrong clock', () => {
       if (isRestarted) a.start();
       pass(world, 40_000);
       expect(values(hosts)).toEqual(['1', '1', '1']);
+      expect(hosts.map(({ core }) => core.expirySuspension)).toEqual([
+        expect.stringMatching(/clock/),
+        null,
+        null,
+      ]);
     },
   );
 });

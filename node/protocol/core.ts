@@ -459,6 +459,18 @@ export class Core implements ReadView {
     return this.#tombstones.howToFreeSpace(this.members().absent);
   }
 
+  get expirySuspension(): string | null {
+    return this.#expiries.suspension;
+  }
+
+  awaitedByTombstones(): readonly NodeId[] {
+    return this.#replica.tombstoneCount === 0 ? [] : this.#tombstones.awaited(this.members().absent);
+  }
+
+  counting(): readonly NodeId[] {
+    return [...this.#contact.members.known()].flatMap(({ id, counts }) => (counts ? id : []));
+  }
+
   get damagedValues(): number {
     return this.#repair.lostCount;
   }

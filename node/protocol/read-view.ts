@@ -33,6 +33,12 @@ export interface ReadView {
   usage(): { readonly memory: Usage; readonly store: Usage; readonly isShort: boolean };
   /** Advice for the operator of a full node, in sentences. */
   howToFreeSpace(): string;
+  /** Why values outlive their time-to-live now; null: they do not. */
+  readonly expirySuspension: string | null;
+  /** The absent members that hold back the collection of tombstones, if there are any. */
+  awaitedByTombstones(): readonly NodeId[];
+  /** The other members that count for `w=`. */
+  counting(): readonly NodeId[];
   /** Large values that the store has lost, and no member has returned yet. */
   readonly damagedValues: number;
   /** Why this node has stopped accepting writes; null: it accepts them. */

@@ -10,7 +10,7 @@ import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { WriteEntry } from '../state/write.ts';
 import type { Step } from '../step.ts';
-import { EXPIRED_MAX, EXPIRY_TURN_MS, EXPIRY_TURNS_MAX } from './options.ts';
+import { CLOCK_JUMP_MS, EXPIRED_MAX, EXPIRY_TURN_MS, EXPIRY_TURNS_MAX } from './options.ts';
 
 export interface ExpiriesModules {
   readonly step: Step;
@@ -43,6 +43,17 @@ export class Expiries {
     return entries.map(({ ttlMs, ...entry }) =>
       entry.value === null || ttlMs === undefined ? entry : { ...entry, expiresAt: nowMs + ttlMs },
     );
+  }
+
+  /** Why values outlive their time-to-live now; null: they do not, or none has one. */
+  get suspension(): string | null {
+    const { step, replica, agreedMs, mayWrite, heard } = this.#modules;
+    if (replica.deadlines.own.count + replica.deadlines.others.count === 0) return null;
+    if (!mayWrite()) return 'this node cannot write';
+    const agreed = agreedMs();
+    if (agreed === null) return 'no member has confirmed the clock since the start';
+    const isUnconfirmed = step.wallMs - agreed > CLOCK_JUMP_MS && heard().length === 0;
+    return isUnconfirmed ? 'the clock is ahead of what the members last confirmed' : null;
   }
 
   /** @returns own tombstones, to be spread as writes */

@@ -72,11 +72,16 @@ export class TombstoneCollector {
     if (tombstones >= collectMax) step.setTimer('collect', collectPauseMs);
   }
 
+  /** The absent members that tombstones wait for. */
+  awaited(absent: readonly { readonly id: NodeId }[]): readonly NodeId[] {
+    const graced = new Set(this.#modules.members.graced());
+    return absent.map(({ id }) => id).filter((id) => graced.has(id));
+  }
+
   /** Deletes alone may not help, so the advice names the members that tombstones wait for. */
   howToFreeSpace(absent: readonly { readonly id: NodeId }[]): string {
     const { replica, members, stableSerialOf, view } = this.#modules;
-    const graced = new Set(members.graced());
-    const away = absent.map(({ id }) => id).filter((id) => graced.has(id));
+    const away = this.awaited(absent);
     const named = (ids: readonly NodeId[]): string => ids.slice(0, NAMED_MAX).join(' ');
     const advice = `Delete keys to make room. Their tombstones (now ${replica.tombstoneCount}) take room`;
     if (away.length > 0)
@@ -86,7 +91,7 @@ export class TombstoneCollector {
       );
     if (replica.tombstoneCount === 0) return 'Delete keys to make room.';
     if (view.active !== null) return `${advice} for ${this.#options.collectUnseenAfterMs / 60_000} minutes.`;
-    const behind = [...graced]
+    const behind = [...members.graced()]
       .filter((id) => stableSerialOf(id) < replica.lastSerial)
       .sort((a, b) => stableSerialOf(a) - stableSerialOf(b));
     return behind.length === 0
