@@ -14,11 +14,18 @@ const peer = (p2p: Peer['p2p']['state'], http: Peer['p2p']['state']): Peer => ({
 const status = { enabled: true, merkle_root: 'r', peers: [] };
 const withPeers = (...peers: readonly Peer[]): StatusResponse =>
   ({ ...status, peers }) as unknown as StatusResponse;
+const withSilent = (absent: readonly object[]): StatusResponse =>
+  ({ ...withPeers(peer('dead', 'dead')), members: { absent } }) as unknown as StatusResponse;
 
 it.each<[string, readonly Finding[], RegExp, RegExp]>([
   ['a member without P2P', ofMembers(withPeers(peer('dead', 'alive'))), /over HTTP only/, /P2P port \(9000/],
   ['a member without HTTP', ofMembers(withPeers(peer('alive', 'dead'))), /over P2P only/, /HTTP port \(8000/],
-  ['a member that is gone', ofMembers(withPeers(peer('dead', 'dead'))), /not reached/, /Start it/],
+  [
+    'a member that is gone',
+    ofMembers(withSilent([{ peer_id: 'A', counts_until: 1 }])),
+    /not reached/,
+    /Start it/,
+  ],
   [
     'another clock',
     ofOthers([
@@ -37,4 +44,11 @@ it.each<[string, readonly Finding[], RegExp, RegExp]>([
 it('finds nothing wrong with members that are reached', () => {
   const findings = ofMembers(withPeers(peer('alive', 'alive'), peer('alive', 'unknown')));
   expect(findings.map(({ isFine }) => isFine)).toEqual([true]);
+});
+
+it.each([
+  ['has left', []],
+  ['was stopped and no longer counts', [{ peer_id: 'A', counts_until: null }]],
+])('finds nothing wrong with a member that %s', (_what, absent) => {
+  expect(ofMembers(withSilent(absent))).toMatchObject([{ isFine: true, text: '0 others are reached' }]);
 });

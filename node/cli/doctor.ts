@@ -90,7 +90,7 @@ function ofSettings(): readonly Finding[] {
   return [...problems.map(toFinding(false)), ...noted];
 }
 
-function ofNode({ conditions = [] }: StatusResponse): readonly Finding[] {
+export function ofNode({ conditions = [] }: StatusResponse): readonly Finding[] {
   return [
     ...(conditions.some((one) => one.blocks_readiness) ? [] : [fine('node', 'it is ready')]),
     ...conditions.map(({ text, remedy }): Finding => ({
@@ -102,23 +102,26 @@ function ofNode({ conditions = [] }: StatusResponse): readonly Finding[] {
   ];
 }
 
-/** A node of a large cluster has links with its active view only. For other members it only knows who is absent. */
+/**
+ * A node of a large cluster has links with its active view only. For other members it only knows who is absent. A
+ * member that has left, or no longer counts, is not expected to answer.
+ */
 export function ofMembers({ peers: all, members, merkle_root, enabled }: StatusResponse): readonly Finding[] {
   const isActive = ({ peer_id: id }: { readonly peer_id: string }): boolean =>
     members?.active_view?.includes(id) ?? true;
-  const peers = all.filter(isActive);
-  const absent = (members?.absent ?? []).flatMap((member) =>
-    peers.some(({ peer_id }) => peer_id === member.peer_id) ||
-    (isActive(member) && member.counts_until === null)
-      ? []
-      : notReached(member.peer_id),
+  const counting = (members?.absent ?? []).filter(({ counts_until }) => counts_until !== null);
+  const absent = counting.map(({ peer_id }) => {
+    const url = all.find((peer) => peer.peer_id === peer_id)?.url ?? null;
+    return notReached(url === null ? peer_id : `${peer_id} (${url})`);
+  });
+  const peers = all.filter(
+    (peer) => isActive(peer) && (peer.p2p.state === 'alive' || peer.http.state === 'alive'),
   );
   const unlinked = peers.flatMap(({ peer_id, url, p2p, http }): readonly Finding[] => {
     const who = `${peer_id} (${url ?? 'URL unknown'})`;
     const [overP2p, overHttp] = [p2p.state === 'alive' || !enabled, http.state === 'alive'];
     // While P2P works, a member may not have been heard over HTTP yet.
     if (overP2p && (overHttp || http.state === 'unknown')) return [];
-    if (!overP2p && !overHttp) return [notReached(who)];
     const text = `${who} is reached over ${overHttp ? 'HTTP' : 'P2P'} only`;
     const port = overHttp ? 'P2P port (9000 by default)' : 'HTTP port (8000 by default)';
     const advice = `Allow TCP to its ${port}, in both directions.`;
