@@ -44,7 +44,7 @@ export async function createNode(settings: NodeSettings): Promise<LatticeNode> {
       logger,
       server,
       end: () => void stop(),
-      settings: { config, failure: null },
+      settings: { config, failure: null, unapplied: [] },
       secretFiles: [],
       fileVersions: new Map(),
       onSecretChange: () => undefined,

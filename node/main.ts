@@ -57,8 +57,6 @@ async function runNode(): Promise<void> {
   process.on('uncaughtException', (error) => crash(logger, error));
   process.on('unhandledRejection', (error) => crash(logger, error));
   captureConsole(logger);
-  server.onRefused = (error, connections) =>
-    logger.warn('Connections cannot be accepted', { tag: 'STARTUP', error: error.message, connections });
   logger.info('Aethel Lattice node', { tag: 'STARTUP', node: config.nodeName, env_file: config.envFile });
   const warn = (): void => {
     for (const warning of config.warnings) logger.warn(lineOf(warning), { tag: 'STARTUP' });
@@ -79,6 +77,7 @@ async function runNode(): Promise<void> {
   const { assembleNode } = await import('./app/assemble.ts');
   setV8Flags();
   let reloadFailure: string | null = null;
+  let unapplied: readonly string[] = [];
   let node: Awaited<ReturnType<typeof assembleNode>>;
   try {
     node = await assembleNode(config, {
@@ -92,6 +91,9 @@ async function runNode(): Promise<void> {
         get failure() {
           return reloadFailure;
         },
+        get unapplied() {
+          return unapplied;
+        },
       },
       secretFiles: [
         () => config.clusterKeyFile,
@@ -102,7 +104,7 @@ async function runNode(): Promise<void> {
         () => config.tls.clientCaFile,
       ],
       fileVersions,
-      onSecretChange: () => reload(() => withSecretsOf(config, readConfig())),
+      onSecretChange: () => void reload(() => withSecretsOf(config, readConfig())),
     });
   } catch (error) {
     return failLater(exitCodeOf(error), messageOf(error));
@@ -123,7 +125,8 @@ async function runNode(): Promise<void> {
     await logger.close();
     end(code);
   };
-  const reload = (read: () => Config): void => {
+  /** @returns the settings that were changed, but need a restart */
+  const reload = (read: () => Config): readonly string[] => {
     try {
       const { config: next, changed, needRestart } = planReload(config, read());
       const newFile = next.log.file === config.log.file ? null : next.log.file;
@@ -132,6 +135,7 @@ async function runNode(): Promise<void> {
       // The last step that can fail, and the first that changes anything.
       server.renew(next.tls);
       config = next;
+      server.recheck();
       reloadFailure = null;
       logger.reload(config.log);
       logger.info('Reloaded', { tag: 'STARTUP', changed });
@@ -139,18 +143,18 @@ async function runNode(): Promise<void> {
         node.audit({ action: 'reload', by: 'the settings', from: null, detail: { changed } });
       if (changesKeys(changed)) node.changeKeys(config);
       warn();
-      if (needRestart.length > 0)
-        logger.warn('Settings that were changed need a restart', { tag: 'STARTUP', settings: needRestart });
+      return needRestart;
     } catch (error) {
       reloadFailure = wrongSettingsOf(error);
       logger.reload(config.log);
       logger.error('Reload failed, the old settings stay', { tag: 'STARTUP', reason: messageOf(error) });
+      return unapplied;
     }
   };
   process.off('disconnect', endEarly);
   handleSignals({
     stop: (signal) => void stop(EXIT.ok, signal),
-    reload: () => reload(readConfig),
+    reload: () => void (unapplied = reload(readConfig)),
     ignored: (signal) => logger.info(`${signal} is ignored`, { tag: 'STARTUP' }),
   });
   process.on('disconnect', () => void stop(EXIT.ok, 'the parent is gone'));

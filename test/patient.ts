@@ -83,6 +83,7 @@ export const PATIENT = [
   'test/node/power-loss.test.ts',
   'test/node/proxied.test.ts',
   'test/node/scaled.test.ts',
+  'test/node/seed-gone.test.ts',
   'test/node/signals.test.ts',
   'test/node/slots.test.ts',
   'test/node/snapshot.test.ts',

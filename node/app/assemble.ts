@@ -22,6 +22,7 @@ import { memberRoutes } from '../lungs/http/server/member-routes.ts';
 import { AUDIT_FILE, AuditLog } from '../observe/audit-log.ts';
 import { ConditionWatch } from '../observe/condition-watch.ts';
 import { EventLog } from '../observe/events.ts';
+import { Incidents } from '../observe/incidents.ts';
 import type { NodeLogger } from '../observe/logger.ts';
 import { meteredApi, NodeMetrics } from '../observe/metrics.ts';
 import type { Traces } from '../observe/traces.ts';
@@ -108,8 +109,14 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   const { http, p2p } = lungs;
 
   const events = new EventLog({ logger, clock, metrics, urlOf: (peer) => http.urlOf(peer) });
+  const incidents = new Incidents(clock);
+  server.onProblem = (problem, from) => {
+    metrics.observeProblem(problem.slug);
+    incidents.observeProblem(problem, from);
+  };
   const emit = (event: LatticeEvent): void => {
     events.publish(event);
+    incidents.observe(event);
     storeRepair.observe(event);
     // If HTTP reaches the peer again, P2P may work again too.
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
@@ -129,7 +136,10 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
       stepped: (seconds) => metrics.observeStep(seconds),
-      onFlushed: (seconds) => metrics.observeFlush(seconds),
+      onFlushed: (seconds) => {
+        metrics.observeFlush(seconds);
+        incidents.observeFlush(seconds);
+      },
       onDurable: (group) => changes.onDurable(group),
       isWatched: (): boolean => changes.isWatched,
       seeds: (): number => (core.initialSync === 'done' ? 0 : seeds()),
@@ -151,12 +161,11 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     loss === null ? null : { loss, faults },
   );
 
-  const { met, wanted, lookups, discovery, seeds } = makePeerDiscovery(
+  const { met, wanted, lookups, addresses, discovery, seeds } = makePeerDiscovery(
     config,
     core,
     identity.id,
     lungs,
-    logger,
   );
   const verifier = new VerifyingThreads({ logger }, { ...VERIFYING_DEFAULTS, threads: verifyingThreads() });
   const scheduler = new FairScheduler({ clock }, FAIR_SCHEDULER_DEFAULTS);
@@ -206,7 +215,10 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     noted: (action) => metrics.observeAudit(action),
   });
   const parts = { driver, storeRepair, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
-  const conditions: ConditionWatch = new ConditionWatch({ clock, logger }, checksOf({ ...state, ...parts }));
+  const conditions: ConditionWatch = new ConditionWatch(
+    { clock, logger },
+    checksOf({ ...state, ...parts, incidents, addresses }),
+  );
   const app = mount(state, lungs, {
     api: meteredApi(api, metrics, traces),
     metrics,
@@ -240,7 +252,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       lookups,
       storeRepair,
       reachable: () => core.members().reachable,
-      watches: [stateWatch, conditions, ...secretWatches],
+      watches: [stateWatch, conditions, addresses, ...secretWatches],
       discovery,
     },
     {
@@ -302,6 +314,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         duplicateIds,
         sign: (bytes) => identity.sign(bytes),
       }),
+      onProblem: parts.server.onProblem,
       claimsMember: isSync,
       isForMember: (response) => askerOf(response) !== null,
       audit: (action) => audit.note(action),

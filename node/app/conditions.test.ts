@@ -1,12 +1,137 @@
 import { readFileSync } from 'node:fs';
+import { apiServer } from '../../test/support/api-server.ts';
+import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { BatchThread } from '../signing/batch-thread.ts';
+import { talk } from '../../test/support/talk.ts';
+import { ofNode } from '../cli/doctor.ts';
+import { HttpProblem } from '../errors.ts';
+import type { StatusResponse } from '../http/schemas.ts';
 import { ConditionWatch } from '../observe/condition-watch.ts';
+import { Incidents } from '../observe/incidents.ts';
+import { NodeMetrics } from '../observe/metrics.ts';
+import type { LogFields } from '../ports.ts';
+import type { NodeId } from '../protocol/ids.ts';
+import { BatchThread } from '../signing/batch-thread.ts';
 import { checksOf, type CheckedParts } from './conditions.ts';
 
-it('the manual names every condition', () => {
-  const manual = readFileSync(new URL('../../docs/how-to/monitor.md', import.meta.url), 'utf8');
-  expect(checksOf({} as CheckedParts).filter(({ name }) => !manual.includes(`\`${name}\``))).toEqual([]);
+type Parts = ReturnType<typeof healthy>;
+
+const PEER = 'peer' as NodeId;
+const DAY_MS = 86_400_000;
+const set = Object.assign;
+const failing = (part: keyof Parts) => (parts: Parts) => set(parts[part], { failure: 'EIO' });
+const members = (report: object) => (parts: Parts) => set(parts.core.members(), report);
+const certificate = (leftMs: number) => (parts: Parts) =>
+  set(parts.settings.config, {
+    certificates: [{ subject: 'CN=a', fromMs: 0, untilMs: Date.now() + leftMs }],
+  });
+const refused = (what: 'peer' | 'record' | 'message', peer: NodeId | null) => (parts: Parts) =>
+  parts.incidents.observe({ type: 'refused', lung: 'http', what, peer, reason: 'why' });
+
+/** What brings each condition about. The test repeats it every 5 s. */
+const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
+  stopping: ({ driver }) => set(driver, { takesWrites: false }),
+  healing: ({ storeRepair }) => set(storeRepair, { reason: 'records are lost' }),
+  store: ({ driver }) => set(driver, { failure: new Error('EIO') }),
+  identity: ({ core }) => set(core, { retirement: 'a copy runs' }),
+  members: members({ isMember: false }),
+  clock: ({ core }) => set(core.clock(), { isSane: false }),
+  lungs: ({ core }) => set(core.mode(), { mode: 'NONE' }),
+  catching_up: ({ core }) => set(core, { initialSync: 'running' }),
+  memory_quota: ({ core }) => set(core.usage().memory, { bytes: 99 }),
+  store_quota: ({ core }) => set(core.usage().store, { bytes: 99 }),
+  disk: ({ reserve }) => set(reserve, { isNearlyFull: true }),
+  missing_records: ({ core }) => set(core.usage(), { isShort: true }),
+  damaged_values: ({ core }) => set(core, { damagedValues: 1 }),
+  threads: failing('verifier'),
+  certificate_expiring: certificate(1.5 * DAY_MS),
+  certificate_invalid: certificate(-DAY_MS),
+  reload: failing('settings'),
+  second_lung: ({ lungs: { http } }) => set(http, { answering: [] }),
+  discovery: failing('discovery'),
+  invented_members: members({ suspects: [{ id: PEER, members: 9 }] }),
+  log: failing('logger'),
+  audit_log: failing('audit'),
+  traces: failing('traces'),
+  absent_members: members({ reachable: 1 }),
+  expiry: ({ core }) => set(core, { expirySuspension: 'no clock' }),
+  tombstones: ({ core }) => set(core, { awaitedByTombstones: () => [PEER] }),
+  sync: ({ core }) => set(core.peers()[0], { root: 'other' }),
+  slow_disk: ({ incidents }) => incidents.observeFlush(3),
+  addresses: failing('addresses'),
+  restart_needed: ({ settings }) => set(settings, { unapplied: ['AETHEL_ZONE'] }),
+  refused_members: refused('peer', PEER),
+  refused_strangers: refused('peer', null),
+  refused_records: refused('record', PEER),
+  refused_messages: refused('message', PEER),
+  message_size: ({ incidents }) =>
+    incidents.observe({ type: 'limited', peer: PEER, lung: 'http', bytes: 9, isRecord: true }),
+  overloaded: ({ incidents }) => incidents.observeProblem(new HttpProblem('unavailable', 'Busy.')),
+  refused_clients: ({ incidents }) => incidents.observeProblem(new HttpProblem('unauthorized', 'No.')),
+};
+
+it.each(checksOf({} as CheckedParts))(
+  '$name shows in /ready, the log, a metric, doctor and the manual',
+  async (check) => {
+    const { name, blocksReadiness = false } = check;
+    const { clock, parts, watch, logged } = wholeTable();
+    const api = set(new FakeLattice(), { conditions: () => watch.current() });
+    const metrics = new NodeMetrics(
+      { status: () => api.status(), checks: () => watch.checks },
+      { withProcess: false },
+    );
+    expect(Object.keys(CAUSES)).toContain(name);
+    for (let n = 0; n < 15; n += 1) {
+      CAUSES[name]?.(parts);
+      clock.pass(5_000);
+    }
+    const server = apiServer({ api });
+    const url = `http://127.0.0.1:${await server.listen()}`;
+    const [ready, status] = [await talk(`${url}/ready`), await talk(`${url}/api/lattice/p2p/status`)];
+    await server.close();
+
+    expect(logged.map(({ condition }) => condition)).toEqual([name]);
+    const { detail, remedy } = logged[0] ?? {};
+    expect([ready.status, ready.body]).toMatchObject(
+      blocksReadiness
+        ? [503, { reasons: [detail] }]
+        : [200, { warnings: [`${String(detail)}. ${String(remedy)}`] }],
+    );
+    expect((await metrics.text()).match(/^aethel_(not_ready|degraded)\{.* 1$/gm)).toEqual([
+      blocksReadiness ? `aethel_not_ready{reason="${name}"} 1` : `aethel_degraded{condition="${name}"} 1`,
+    ]);
+    const problems = ofNode(status.body as StatusResponse).filter(({ isFine }) => !isFine);
+    expect(problems).toMatchObject([{ text: detail, advice: remedy }]);
+    expect(readFileSync(new URL('../../docs/how-to/monitor.md', import.meta.url), 'utf8')).toContain(
+      `\`${name}\``,
+    );
+  },
+);
+
+it('a refusal is a warning only if it repeats, and ends by itself', () => {
+  const { clock, parts, watch } = wholeTable();
+  const counts = [0, 0, 0, 80_000].map((ms) => {
+    refused('peer', null)(parts);
+    clock.pass(ms);
+    return watch.current().length;
+  });
+  expect(counts).toEqual([0, 0, 1, 0]);
+});
+
+it('a refused node is no warning once it is a member', () => {
+  const { parts, watch } = wholeTable();
+  refused('peer', PEER)(parts);
+  set(parts.core, { counting: () => [PEER] });
+  expect(watch.current()).toEqual([]);
+});
+
+it('a member with another root is no warning while it confirms more records', () => {
+  const { clock, parts, logged } = wholeTable();
+  for (let stableSerial = 0; stableSerial < 10; stableSerial += 1) {
+    set(parts.core.peers()[0], { root: 'other', stableSerial });
+    clock.pass(30_000);
+  }
+  expect(logged).toEqual([]);
 });
 
 it('a thread that cannot start is a warning', () => {
@@ -78,4 +203,54 @@ function watching(condition: string, parts: object) {
   );
   watch.start();
   return { clock, logged, texts: () => watch.current().map(({ text }) => text) };
+}
+
+function wholeTable() {
+  const clock = new HandClock();
+  const parts = healthy(clock);
+  const logged: LogFields[] = [];
+  const log = (_message: string, fields: LogFields = {}): void => void logged.push(fields);
+  const logger = { error: log, warn: log, info: log, debug: log };
+  const watch = new ConditionWatch({ clock, logger }, checksOf(parts as unknown as CheckedParts));
+  watch.start();
+  return { clock, parts, watch, logged };
+}
+
+/** The parts of a node with one other member, on which no check finds anything. */
+function healthy(clock: HandClock) {
+  const always =
+    <T>(value: T) =>
+    () =>
+      value;
+  const alive = { state: 'alive' };
+  return {
+    config: { latticeNodes: ['http://peer'] },
+    core: {
+      retirement: null,
+      initialSync: 'done',
+      state: { root: always('root') },
+      members: always({ isMember: true, counted: 2, reachable: 2, majority: 2, suspects: [] }),
+      peers: always([{ id: PEER, root: 'root', stableSerial: 1, p2p: alive, http: alive }] as const),
+      clock: always({ isSane: true, offsetMs: 90_000, against: 'peers' }),
+      mode: always({ mode: 'P2P' }),
+      usage: always({ memory: { bytes: 0, bytesMax: 100 }, store: { bytes: 0, bytesMax: 100 } }),
+      howToFreeSpace: always('Delete keys.'),
+      awaitedByTombstones: always([]),
+      counting: always([]),
+    },
+    driver: { takesWrites: true },
+    lungs: { http: { answering: [PEER], proxiesInUse: always([]) } },
+    settings: { config: { certificates: [] }, unapplied: [] },
+    incidents: new Incidents(clock),
+    storeRepair: {},
+    stateWatch: {},
+    leaving: {},
+    reserve: {},
+    verifier: {},
+    logger: {},
+    audit: {},
+    traces: {},
+    discovery: {},
+    addresses: {},
+  };
 }

@@ -1,10 +1,12 @@
 /**
- * Everything that can be wrong with a running node, each with its remedy. This one table feeds `/ready`, the status,
- * the log, the metrics and `aethel doctor`. docs/how-to/monitor.md lists the names.
+ * Everything that can be wrong with a running node, each with its remedy. Whatever the node refuses or has stopped
+ * doing has a row here. This one table feeds `/ready`, the status, the log, the metrics and `aethel doctor`.
+ * docs/how-to/monitor.md lists the names.
  */
 import type { Config } from '../config/config.ts';
 import { expiring, notValid } from '../config/tls.ts';
 import type { Check } from '../observe/condition-watch.ts';
+import type { Incidents } from '../observe/incidents.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import { describeClock } from '../protocol/upkeep/own-clock.ts';
 import { NEARLY_FULL } from '../runtime/disk-reserve.ts';
@@ -25,7 +27,13 @@ export interface CheckedParts extends OpenState {
   readonly storeRepair: StoreRepair;
   readonly leaving: Leaving;
   readonly lungs: Lungs;
-  readonly settings: Fallible & { readonly config: Config };
+  readonly settings: Fallible & {
+    readonly config: Config;
+    /** names of settings that a reload could not apply */
+    readonly unapplied: readonly string[];
+  };
+  readonly incidents: Incidents;
+  readonly addresses: Fallible;
   readonly verifier: Fallible;
   readonly logger: Fallible;
   readonly audit: Fallible;
@@ -35,12 +43,18 @@ export interface CheckedParts extends OpenState {
 
 /** Three times as long as one lung takes to introduce a member to the other. */
 const NETWORK_PATIENCE_MS = 30_000;
+/** Longer than a start needs to meet the members. */
+const START_PATIENCE_MS = 5_000;
+/** Many sessions of anti-entropy, and rounds of the collection. A guess. */
+const SYNC_PATIENCE_MS = 60_000;
+/** A text names at most this many members. */
+const NAMED_MAX = 5;
 const RENEW = 'Renew it and replace the file; no restart is needed. `aethel tls init` renews what it made.';
 
 /** All health checks: first those that block readiness, then the warnings. */
 export function checksOf(parts: CheckedParts): readonly Check[] {
   const blocking = reasonsOf(parts).map((check): Check => ({ ...check, blocksReadiness: true }));
-  return [...blocking, ...warningsOf(parts)];
+  return [...blocking, ...warningsOf(parts), ...suspensionsOf(parts), ...refusalsOf(parts)];
 }
 
 /** Why a node is not ready: clients are better off at another one. */
@@ -152,7 +166,7 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
     {
       name: 'discovery',
       afterMs: NETWORK_PATIENCE_MS,
-      find: () => prefixed('AETHEL_DISCOVERY_DNS does not resolve', discovery?.failure),
+      find: () => discovery?.failure && `AETHEL_DISCOVERY_DNS ${discovery.failure}`,
       remedy: 'Check the name and the DNS server.',
     },
     {
@@ -183,6 +197,141 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
       remedy: 'Check the receiver at AETHEL_TRACES_URL.',
     },
   ];
+}
+
+/** Work that the node has put off, mostly because it waits for members. */
+function suspensionsOf({ core, settings, incidents, addresses }: CheckedParts): readonly Check[] {
+  const startOrForget =
+    'Start them, or check the network. If they are gone for good: aethel member forget ID.';
+  return [
+    {
+      name: 'absent_members',
+      afterMs: NETWORK_PATIENCE_MS,
+      find: () => {
+        const { counted, reachable, majority } = core.members();
+        const refused = reachable < majority ? 'w=majority and w=all' : 'w=all';
+        return (
+          reachable < counted &&
+          `${reachable} of ${counted} members answer, so writes with ${refused} are refused`
+        );
+      },
+      remedy: `\`aethel members\` names the others. ${startOrForget}`,
+    },
+    {
+      name: 'expiry',
+      afterMs: START_PATIENCE_MS,
+      find: () =>
+        prefixed('expiry is suspended, so values outlive their time-to-live', core.expirySuspension),
+      remedy: `Check the clock. The node must be ready and hear other members. ${startOrForget}`,
+    },
+    {
+      name: 'tombstones',
+      afterMs: SYNC_PATIENCE_MS,
+      find: () => {
+        const awaited = core.awaitedByTombstones().slice(0, NAMED_MAX).join(' ');
+        return awaited && `tombstones are not collected while these members are away: ${awaited}`;
+      },
+      remedy: startOrForget,
+    },
+    {
+      name: 'sync',
+      afterMs: SYNC_PATIENCE_MS,
+      restartsOnChange: true,
+      find: () => laggard(core),
+      remedy: 'Look for [RECONCILIATION] in the log, and run `aethel doctor` at that member.',
+    },
+    {
+      name: 'slow_disk',
+      find: () =>
+        prefixed(
+          'the disk is slow, and writes and reads wait for it. Last slow flush',
+          incidents.last('slow_flush')?.detail,
+        ),
+      remedy: 'Check the disk, and what else uses it. Until then, send clients to another node.',
+    },
+    {
+      name: 'addresses',
+      find: () =>
+        prefixed(
+          "the members' addresses cannot be stored, so a restart may not find them",
+          addresses.failure,
+        ),
+      remedy: 'Check free space and the permissions of addresses.json in the state directory.',
+    },
+    {
+      name: 'restart_needed',
+      find: () =>
+        settings.unapplied.length > 0 &&
+        `changed settings are not in force: ${settings.unapplied.join(', ')}`,
+      remedy: 'Restart the node, or change them back and send SIGHUP.',
+    },
+  ];
+}
+
+/** What the node has refused lately. Each text ends with the last case. */
+function refusalsOf({ core, incidents }: CheckedParts): readonly Check[] {
+  const lately = (kind: Parameters<Incidents['last']>[0], what: string) => () =>
+    prefixed(what, incidents.last(kind)?.detail);
+  return [
+    {
+      name: 'refused_members',
+      find: () => {
+        const { peer = null, detail } = incidents.last('outsider') ?? {};
+        return (
+          peer !== null &&
+          !core.counting().includes(peer) &&
+          prefixed('a node is refused as a member', detail)
+        );
+      },
+      remedy: 'Stop that node, or admit it (aethel member admit ID). Check its clock and AETHEL_MEMBERS_MAX.',
+    },
+    {
+      name: 'refused_strangers',
+      find: lately('stranger', 'a node that has another cluster key, topic or cluster name is refused'),
+      remedy: 'If it is a member, give it the settings of this node. See docs/how-to/secure.md.',
+    },
+    {
+      name: 'refused_records',
+      find: lately('record', 'records of members are refused'),
+      remedy:
+        'For stamps that are ahead, correct the clocks. Revoke a member that keeps sending bad signatures.',
+    },
+    {
+      name: 'refused_messages',
+      find: lately('message', 'messages of members are refused'),
+      remedy: 'Check the load on this node and its disk, and the version of that member.',
+    },
+    {
+      name: 'message_size',
+      find: lately('size_limit', 'large messages are dropped on their way, so some records may not be sent'),
+      remedy: 'Raise the limit on request bodies in the proxy between the members, and check the MTU.',
+    },
+    {
+      name: 'overloaded',
+      find: lately('overload', 'clients are refused because this node is at a limit'),
+      remedy: 'Spread the clients over more nodes, or let them send less at once.',
+    },
+    {
+      name: 'refused_clients',
+      find: lately('unauthorized', 'clients keep being refused'),
+      remedy: 'Check their tokens or certificates, and AETHEL_HTTP_NAMES.',
+    },
+  ];
+}
+
+/** The reachable member with another root that has confirmed least. Its text changes with each confirmation. */
+function laggard(core: ReadView): string | null {
+  const { activeView } = core.members();
+  const [last] = core
+    .peers()
+    .filter(
+      ({ id, p2p, http }) =>
+        (p2p.state === 'alive' || http.state === 'alive') && (activeView?.includes(id) ?? true),
+    )
+    .filter(({ root }) => root !== null && root !== core.state.root())
+    .toSorted((a, b) => a.stableSerial - b.stableSerial);
+  if (last === undefined) return null;
+  return `${last.id} answers, but its state stays different; it has confirmed ${last.stableSerial} records`;
 }
 
 function prefixed(prefix: string, detail: string | null = null): string | null {

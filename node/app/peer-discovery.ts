@@ -1,17 +1,20 @@
 /**
  * How members find each other beyond the configured addresses. A member met over one lung is introduced to the other
- * lung. Members tell each other about further members. A DNS name may list them all.
+ * lung. Members tell each other about further members. A DNS name may list them all. The node also remembers
+ * where each member was.
  */
 import { isIPv4, isIPv6 } from 'node:net';
 import type { Config } from '../config/config.ts';
 import { headStartMs } from '../lungs/overload.ts';
-import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type Logger, type ToldMember } from '../ports.ts';
+import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX, type ToldMember } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';
 import type { LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { MemberLookup, MEMBER_LOOKUP_DEFAULTS } from '../runtime/member-lookup.ts';
 import { Discovery } from '../runtime/discovery.ts';
 import { AddressLookup, ADDRESS_LOOKUP_DEFAULTS, ADDRESS_LOOKUP_TO_HTTP } from '../runtime/address-lookup.ts';
+import { KnownAddresses, type AddressedLung } from '../runtime/known-addresses.ts';
+import { addressFileIn } from '../storage/state-directory.ts';
 import type { Lungs } from './lungs.ts';
 import { addressesOf, ownAddresses, systemClock as clock } from './machine.ts';
 
@@ -21,19 +24,14 @@ export interface PeerDiscovery {
   /** called when a member enters the active view */
   readonly wanted: (peer: NodeId) => void;
   readonly lookups: readonly { readonly stop: () => void }[];
+  readonly addresses: KnownAddresses;
   /** null: no DNS name is configured */
   readonly discovery: Discovery | null;
   /** how many other nodes the known addresses may lead to */
   readonly seeds: () => number;
 }
 
-export function makePeerDiscovery(
-  config: Config,
-  core: Core,
-  self: NodeId,
-  lungs: Lungs,
-  logger: Logger,
-): PeerDiscovery {
+export function makePeerDiscovery(config: Config, core: Core, self: NodeId, lungs: Lungs): PeerDiscovery {
   const { http, p2p } = lungs;
   const putOffMs = (): number => headStartMs(core.healthAt(clock.monotonicMs()));
   const toP2p = new AddressLookup(
@@ -44,7 +42,6 @@ export function makePeerDiscovery(
         core.peers().some((one) => one.id === peer && one.p2p.state === 'alive'),
       addressesOf: (peer) => http.p2pAddressesOf(peer),
       introduce: (address, source) => p2p?.addAddress(address, false, source),
-      reached: () => reachedOf(core),
       putOffMs,
     },
     ADDRESS_LOOKUP_DEFAULTS,
@@ -75,7 +72,7 @@ export function makePeerDiscovery(
     },
     MEMBER_LOOKUP_DEFAULTS,
   );
-  const discovery = newDiscovery(config, lungs, logger);
+  const discovery = newDiscovery(config, lungs);
   return {
     met: (peer, lung) => {
       if (p2p !== null) (lung === 'http' ? toP2p : toHttp).met(peer);
@@ -85,6 +82,7 @@ export function makePeerDiscovery(
       if (http.urlOf(peer) !== null) toP2p.met(peer);
     },
     lookups: [toP2p, toHttp, memberLookup],
+    addresses: newKnownAddresses(config, core, lungs),
     discovery,
     seeds: () => {
       const own = p2p?.current.listenMultiaddrs() ?? [];
@@ -128,8 +126,25 @@ function passiveOf(core: Core, { http }: Lungs): readonly NodeId[] {
     : http.answering.filter((peer) => !activeView.includes(peer) && !core.isOutsider(peer));
 }
 
+function newKnownAddresses({ stateDir }: Config, core: Core, { http, p2p }: Lungs): KnownAddresses {
+  const lungs = new Map<LungName, AddressedLung>();
+  lungs.set('http', {
+    addressesOf: (member) => [http.urlOf(member) ?? []].flat(),
+    isMissing: (member) => !http.isAnswering(member),
+    addAddress: (url) => http.addAddress(url),
+  });
+  // A large cluster links with a few members only.
+  if (p2p !== null)
+    lungs.set('p2p', {
+      addressesOf: (member) => (p2p.current.wants(member) ? p2p.current.ownEndpointsOf(member) : []),
+      isMissing: (member) => p2p.current.wants(member) && !p2p.current.meshPeers().includes(member),
+      addAddress: (address) => p2p.current.addAddress(address),
+    });
+  return new KnownAddresses({ clock, file: addressFileIn(stateDir), lungs, counting: () => core.counting() });
+}
+
 /** Replicas of one service share their ports, so a member's address is its IP and this node's own ports. */
-function newDiscovery(config: Config, { http, p2p }: Lungs, logger: Logger): Discovery | null {
+function newDiscovery(config: Config, { http, p2p }: Lungs): Discovery | null {
   if (config.discoveryDns === null) return null;
   const found = (ip: string): void => {
     p2p?.addAddress(`/ip${isIPv6(ip) ? 6 : 4}/${ip}/tcp/${p2pPortOf(config)}`);
@@ -138,7 +153,6 @@ function newDiscovery(config: Config, { http, p2p }: Lungs, logger: Logger): Dis
   return new Discovery(
     {
       clock,
-      logger,
       resolve: addressesOf,
       ownAddresses: () => new Set(ownAddresses()),
       found,

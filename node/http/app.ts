@@ -7,9 +7,11 @@
 import express from 'express';
 import type { IncomingMessage } from 'node:http';
 import type { RequestHandler, Response } from 'express';
+import type { HttpProblem } from '../errors.ts';
 import type { LatticeApi, Logger, OperatorAction } from '../ports.ts';
 import type { Admission } from './admission/admission.ts';
 import { readerCheck, writerCheck } from './auth/auth.ts';
+import { withGrants } from './auth/grants.ts';
 import type { ApiTokens, Tokens } from './auth/tokens.ts';
 import { problemHandler, unknownRoute } from './middleware/problems.ts';
 import { securityHeaders } from './middleware/security-headers.ts';
@@ -26,7 +28,7 @@ import { nodeRoutes } from './routes/node.ts';
 import { swaggerUi } from './routes/swagger-ui.ts';
 import { watchRoutes } from './routes/watch.ts';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, WAIT_SECONDS_MAX } from './schemas.ts';
-import { CLOSING, type ServedApp } from './server/server.ts';
+import { CLOSING, RELOADED, type ServedApp } from './server/server.ts';
 
 /** What the app works with. */
 export interface AppModules {
@@ -43,6 +45,8 @@ export interface AppModules {
   readonly isForMember?: (response: Response) => boolean;
   /** called before each request is answered, except for those of members; default: none */
   readonly began?: (request: IncomingMessage) => void;
+  /** called for each request that ends with a problem, with its client's address; default: none */
+  readonly onProblem?: (problem: HttpProblem, from?: string) => void;
   /** records the actions of operators; default: none */
   readonly audit?: (action: OperatorAction) => void;
 }
@@ -106,6 +110,8 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     },
     hostNames: options.hostNames ?? [],
   });
+  const checks = withGrants({ ...reader, ...writerCheck(tokens, { insecure: options.insecure }) });
+  app.addListener(RELOADED, () => checks.recheck(modules.admission.connections.sockets()));
   const context: RouteContext = {
     api: modules.api,
     admission: modules.admission,
@@ -113,8 +119,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     isForMember: modules.isForMember ?? (() => false),
     audit: (request, by, action, detail = {}) =>
       modules.audit?.({ action, by, from: request.socket.remoteAddress ?? null, detail }),
-    ...writerCheck(tokens, { insecure: options.insecure }),
-    ...reader,
+    ...checks,
     closing: closing.signal,
     limits: {
       keyBytesMax: Math.min(options.keyBytesMax ?? KEY_BYTES_MAX, KEY_BYTES_MAX),
@@ -132,7 +137,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     if (context.isForMember(response)) return next();
     modules.began?.(request);
     const isRead = request.method === 'GET' || request.method === 'HEAD';
-    if (isRead && !isOpen(request.path)) reader.assertReader(request, request.path);
+    if (isRead && !isOpen(request.path)) checks.assertReader(request, request.path);
     next();
   });
   app.use(keyRoutes(context));
@@ -144,6 +149,6 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
   app.use(backupRoutes(context, modules.logger));
   app.use(docRoutes(), swaggerUi(context));
   app.use(unknownRoute);
-  app.use(problemHandler(modules.logger));
+  app.use(problemHandler(modules.logger, modules.onProblem));
   return Object.assign(app, { claimsMember: modules.claimsMember ?? (() => false) });
 }

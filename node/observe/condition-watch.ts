@@ -10,6 +10,8 @@ export interface Check {
   readonly blocksReadiness?: true;
   /** how long it must last before it counts; absent: it counts at once */
   readonly afterMs?: number;
+  /** another text starts `afterMs` anew, because it shows progress */
+  readonly restartsOnChange?: true;
   /** What is wrong now, if anything. Every call of `/ready` runs it, so it must be cheap. */
   readonly find: () => string | false | null | undefined;
   readonly remedy: string | (() => string);
@@ -24,7 +26,7 @@ export class ConditionWatch {
   readonly #logger: Logger;
   readonly checks: readonly Check[];
   /** since when each check has found something, monotonic ms */
-  readonly #since = new Map<Check, number>();
+  readonly #since = new Map<Check, { readonly at: number; readonly text: string }>();
   #logged: readonly string[] = [];
   #cancel = (): void => undefined;
 
@@ -47,10 +49,11 @@ export class ConditionWatch {
     return this.checks.flatMap((check) => {
       const { name, blocksReadiness = false, afterMs = 0, remedy } = check;
       const text = check.find();
-      const since = this.#since.get(check) ?? now;
-      if (text) this.#since.set(check, since);
+      const last = this.#since.get(check);
+      const at = last === undefined || (check.restartsOnChange && last.text !== text) ? now : last.at;
+      if (text) this.#since.set(check, { at, text });
       else this.#since.delete(check);
-      if (!text || now - since < afterMs) return [];
+      if (!text || now - at < afterMs) return [];
       return { name, blocksReadiness, text, remedy: typeof remedy === 'string' ? remedy : remedy() };
     });
   }

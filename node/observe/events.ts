@@ -5,7 +5,6 @@
 import type { Clock, Logger } from '../ports.ts';
 import type { DatedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
-import { RefusalAlarm, REFUSALS_HINT } from './refusal-alarm.ts';
 
 export interface EventLogModules {
   readonly logger: Logger;
@@ -33,7 +32,6 @@ export class EventLog {
   readonly #kept: DatedEvent[] = [];
   readonly #listeners = new Set<(event: DatedEvent) => void>();
   #lastId = 0;
-  readonly #refusalAlarm = new RefusalAlarm();
   #refusedMinute = 0;
   #refusedLines = 0;
 
@@ -75,8 +73,6 @@ export class EventLog {
 
   #write(dated: DatedEvent): void {
     const { event } = dated;
-    if (this.#refusalAlarm.note(event, dated.at))
-      this.#modules.logger.warn(REFUSALS_HINT, { tag: 'STARTUP' });
     if (event.type === 'refused' && !this.#mayLogRefusal(dated.at)) return;
     const { logger } = this.#modules;
     const { level, tag, lines } = linesOf(event, (peer) => this.#modules.urlOf?.(peer) ?? peer);
@@ -263,7 +259,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         tag: 'STARTUP',
         lines: [
           event.isSane
-            ? 'the clock agrees with the peers again; writes are accepted'
+            ? 'the clock was set, or agrees with the peers again; writes are accepted'
             : `the clock differs from the peers' by ${Math.round(event.offsetMs / 1000)} s; ` +
               'writes are refused until it is corrected',
         ],

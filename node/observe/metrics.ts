@@ -3,6 +3,7 @@
  * status at each scrape, and durations are passed in. Labels have few fixed values: never a peer, a key or free text.
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
+import type { ProblemSlug } from '../errors.ts';
 import type { CountBytes, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
 import type { Check } from './condition-watch.ts';
 import type { DroppedLines } from './logger.ts';
@@ -110,6 +111,11 @@ export class NodeMetrics {
     'lung',
     'what',
   ]);
+  readonly #problems = this.#counter(
+    'aethel_http_problems_total',
+    'Requests of clients that ended with a problem',
+    ['problem'],
+  );
   readonly #bytes = this.#counter(
     'aethel_lung_bytes_total',
     'Bytes between members: for HTTP all socket bytes inside TLS, for P2P payloads except relayed gossip',
@@ -267,6 +273,10 @@ export class NodeMetrics {
 
   observeAudit({ action }: OperatorAction): void {
     this.#audited.inc({ action });
+  }
+
+  observeProblem(problem: ProblemSlug): void {
+    this.#problems.inc({ problem });
   }
 
   observeStep(seconds: number): void {

@@ -14,23 +14,6 @@ describe('address lookup', () => {
     expect(timers).toEqual([]);
   });
 
-  it('are repeated during a long cut of the other lung, before it forgets the address', async () => {
-    let isKnown = true;
-    const { lookup, introduced, timers } = make([[ADDRESS], [ADDRESS]], {
-      isKnown: () => isKnown,
-      reached: [PEER],
-    });
-    lookup.met(PEER);
-    await fire(timers, 300_000);
-    expect(introduced).toEqual([]);
-    isKnown = false;
-    await fire(timers, 300_000);
-    await fire(timers, 300_000);
-    expect(introduced).toEqual([ADDRESS, ADDRESS]);
-    lookup.stop();
-    expect(timers).toEqual([]);
-  });
-
   it('ask again at growing intervals while a member is silent or does not listen yet', async () => {
     const { lookup, introduced, timers } = make([null, [], [ADDRESS]]);
     lookup.met(PEER);
@@ -106,13 +89,7 @@ interface Timer {
 
 function make(
   answers: (readonly string[] | null)[],
-  {
-    firstMs = 0,
-    putOffMs = 0,
-    isKnown = (): boolean => false,
-    monotonicMs = (): number => 0,
-    reached = [] as NodeId[],
-  } = {},
+  { firstMs = 0, putOffMs = 0, isKnown = (): boolean => false, monotonicMs = (): number => 0 } = {},
 ) {
   const introduced: string[] = [];
   const timers: Timer[] = [];
@@ -135,7 +112,6 @@ function make(
       addressesOf: async () => answers.shift() ?? null,
       introduce: (address) => introduced.push(address),
       putOffMs: () => putOffMs,
-      ...(reached.length > 0 && { reached: () => reached }),
     },
     { firstMs, retryMinMs: 500, triesMax: 3 },
   );

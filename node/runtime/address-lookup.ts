@@ -18,8 +18,6 @@ export interface AddressLookupModules {
   readonly introduce: (address: string, source: NodeId) => void;
   /** how long an overloaded node delays a question, in ms. By then it may be unnecessary. Default: no delay */
   readonly putOffMs?: () => number;
-  /** members to ask again now and then, so that a long cut of the other lung does not lose them. Default: none */
-  readonly reached?: () => readonly NodeId[];
 }
 
 /** When a member is asked, and how often. */
@@ -52,8 +50,6 @@ export const ADDRESS_LOOKUP_TO_HTTP: AddressLookupOptions = {
  * more pushes the addresses of others out of a lung.
  */
 const ADDRESSES_PER_MEMBER_MAX = 32;
-/** Members that the other lung lacks are asked again this often, so before it forgets their addresses. */
-const REFRESH_MS = ADDRESS_FORGET_MS / 2;
 
 /** Asks a member that was met over one lung for its addresses on the other. */
 export class AddressLookup {
@@ -63,7 +59,6 @@ export class AddressLookup {
   /** the addresses that each member has introduced since `#takenSince`, monotonic ms */
   readonly #taken = new Map<NodeId, Set<string>>();
   #takenSince = -Infinity;
-  #cancelRefresh: (() => void) | null = null;
   #isStopped = false;
 
   constructor(modules: AddressLookupModules, options: AddressLookupOptions) {
@@ -73,7 +68,6 @@ export class AddressLookup {
 
   /** A link to this member has come up over the first lung. */
   met(peer: NodeId): void {
-    this.#refreshLater();
     const firstMs = this.#options.firstMs + (this.#modules.putOffMs?.() ?? 0);
     if (firstMs === 0) void this.#ask(peer, 1);
     else this.#askLater(peer, 1, firstMs);
@@ -81,19 +75,8 @@ export class AddressLookup {
 
   stop(): void {
     this.#isStopped = true;
-    this.#cancelRefresh?.();
     for (const cancel of this.#waiting.values()) cancel();
     this.#waiting.clear();
-  }
-
-  #refreshLater(): void {
-    const { clock, reached } = this.#modules;
-    if (reached === undefined || this.#isStopped) return;
-    this.#cancelRefresh ??= clock.after(REFRESH_MS, () => {
-      this.#cancelRefresh = null;
-      this.#refreshLater();
-      for (const peer of reached()) this.met(peer);
-    });
   }
 
   async #ask(peer: NodeId, tries: number): Promise<void> {

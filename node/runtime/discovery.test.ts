@@ -44,29 +44,22 @@ describe('discovery by a name with IPv6 addresses', () => {
   });
 
   it('uses those of IPv4 when there are both', async () => {
-    const { discovery, found, warned } = make([['2001:db8::2', '10.0.0.2']], ['AETHEL_HTTP_HOST']);
+    const { discovery, found } = make([['2001:db8::2', '10.0.0.2']], ['AETHEL_HTTP_HOST']);
     discovery.start();
     await turn();
-    expect([found, warned]).toEqual([['10.0.0.2'], []]);
+    expect([found, discovery.failure]).toEqual([['10.0.0.2'], null]);
   });
 
-  it('warns once that this node listens on IPv4 only, and names the settings', async () => {
-    const { discovery, warned, fire } = make([['2001:db8::2'], ['2001:db8::3']], ['AETHEL_HTTP_HOST']);
+  it('says that this node listens on IPv4 only, and names the settings', async () => {
+    const { discovery } = make([['2001:db8::2']], ['AETHEL_HTTP_HOST']);
     discovery.start();
     await turn();
-    await fire();
-    expect(warned).toEqual([
-      [
-        expect.stringContaining('IPv6 only'),
-        { tag: 'STARTUP', name: 'node', settings: ['AETHEL_HTTP_HOST'] },
-      ],
-    ]);
+    expect(discovery.failure).toMatch(/IPv6 only.*AETHEL_HTTP_HOST/);
   });
 });
 
 /** @param answers what the name resolves to, look-up by look-up; null fails */
 function make(answers: (readonly string[] | null)[], onlyIpv4: readonly string[] = []) {
-  const warned: unknown[] = [];
   const found: string[] = [];
   let timer: { ms: number; run: () => void } | null = null;
   const clock: Clock = {
@@ -82,7 +75,6 @@ function make(answers: (readonly string[] | null)[], onlyIpv4: readonly string[]
   const discovery = new Discovery(
     {
       clock,
-      logger: { error() {}, warn: (...told) => warned.push(told), info() {}, debug() {} },
       onlyIpv4,
       resolve: async () => {
         const answer = answers.shift() ?? null;
@@ -102,7 +94,7 @@ function make(answers: (readonly string[] | null)[], onlyIpv4: readonly string[]
     await turn();
     return due.ms;
   };
-  return { discovery, found, fire, warned, pending: () => (timer === null ? 0 : 1) };
+  return { discovery, found, fire, pending: () => (timer === null ? 0 : 1) };
 }
 
 async function turn(): Promise<void> {

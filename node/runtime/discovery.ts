@@ -5,12 +5,11 @@
  * If the name has IPv4 addresses, IPv6 ones are ignored; otherwise each lung would dial every member twice.
  */
 import { isIPv4, isIPv6 } from 'node:net';
-import type { Clock, Logger } from '../ports.ts';
+import type { Clock } from '../ports.ts';
 
 /** The resolver, and where its addresses go. */
 export interface DiscoveryModules {
   readonly clock: Clock;
-  readonly logger: Logger;
   /** @returns IP addresses; rejects when the name is not known (yet) */
   readonly resolve: (name: string) => Promise<readonly string[]>;
   /** addresses of this machine, which are not peers */
@@ -41,7 +40,6 @@ export class Discovery {
   #failure: string | null = null;
   #hasResolved = false;
   #last = '';
-  #isFamilyTold = false;
   #intervalMs: number;
 
   constructor(modules: DiscoveryModules, options: DiscoveryOptions) {
@@ -55,7 +53,7 @@ export class Discovery {
     return this.#hasResolved;
   }
 
-  /** Why the last lookup failed; null: it did not. */
+  /** Why the last lookup was of no use; null: it was of use. */
   get failure(): string | null {
     return this.#failure;
   }
@@ -76,28 +74,22 @@ export class Discovery {
       addresses = await this.#modules.resolve(name);
       this.#failure = null;
     } catch (error) {
-      this.#failure = String(error);
+      this.#failure = `does not resolve: ${String(error)}`;
     }
     if (this.#stopped) return;
     this.#hasResolved ||= addresses.length > 0;
     const own = this.#modules.ownAddresses();
     const others = ofOneFamily(addresses.filter((address) => !own.has(address))).toSorted();
-    this.#tellOfFamily(others);
+    const { onlyIpv4 } = this.#modules;
+    // Members with IPv6 only cannot reach a node that listens on IPv4 only.
+    if (onlyIpv4.length > 0 && others.some(isIPv6))
+      this.#failure = `resolves to IPv6 only, but this node listens on IPv4 only (${onlyIpv4.join(', ')})`;
     for (const address of others) this.#modules.found(address);
     const answer = others.join(' ');
     this.#intervalMs =
       answer === this.#last ? Math.min(this.#intervalMs * 1.5, intervalMaxMs) : intervalMinMs;
     this.#last = answer;
     this.#cancel = this.#modules.clock.after(this.#intervalMs, () => void this.#look());
-  }
-
-  /** Members with IPv6 only cannot reach a node that listens on IPv4 only. */
-  #tellOfFamily(others: readonly string[]): void {
-    const { logger, onlyIpv4 } = this.#modules;
-    if (this.#isFamilyTold || onlyIpv4.length === 0 || !others.some(isIPv6)) return;
-    this.#isFamilyTold = true;
-    const fields = { tag: 'STARTUP', name: this.#options.name, settings: onlyIpv4 };
-    logger.warn('the discovery name resolves to IPv6 only, this node listens on IPv4 only', fields);
   }
 }
 

@@ -32,7 +32,7 @@ export interface LifecycleModules {
   readonly storeRepair: StoreRepair;
   /** members that would answer now, this node included */
   readonly reachable: () => number;
-  /** poll the state directory, the files with secrets and the node's conditions */
+  /** poll the state directory, the files with secrets, the members' addresses and the node's conditions */
   readonly watches: readonly { start(): void; stop(): void }[];
   readonly discovery: Discovery | null;
   readonly logger: Logger;

@@ -11,10 +11,12 @@ import {
   fsyncSync,
   mkdirSync,
   openSync,
+  readFileSync,
   renameSync,
   rmSync,
   writeSync,
 } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
@@ -74,6 +76,18 @@ export function recordAcceptedLoss(stateDir: string, lost: readonly string[], at
 /** Removes the file `accept-loss`, if it is there. */
 export function removeAcceptance(stateDir: string): void {
   rmSync(join(stateDir, ACCEPT_LOSS_FILE), { force: true });
+}
+
+/** The file with the members' addresses. It is replaced atomically, and a slow disk does not block the node. */
+export function addressFileIn(stateDir: string): { read(): string; write(text: string): Promise<void> } {
+  const file = join(stateDir, 'addresses.json');
+  return {
+    read: () => readFileSync(file, 'utf8'),
+    write: async (text) => {
+      await writeFile(`${file}.draft`, text, { mode: 0o600, flush: true });
+      await rename(`${file}.draft`, file);
+    },
+  };
 }
 
 /** Atomic: a crash leaves no file or a whole one. */

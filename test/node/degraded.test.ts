@@ -1,11 +1,12 @@
 /** Parts of a running node fail, and the node says so in its log, `/ready`, its metrics and `aethel doctor`. */
+import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { useClosables } from '../support/closables.ts';
 import { expectDegraded, untilMended } from '../support/degraded.ts';
 import { newDirectory } from '../support/directory.ts';
-import { freePort, startedNode, type NodeProcess } from '../support/node-process.ts';
+import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { keyUrl, metricOf, talk } from '../support/talk.ts';
 import { hasOpenssl, throwAwayCa } from '../support/throw-away-ca.ts';
 
@@ -68,6 +69,37 @@ onLinux(
     rmSync(audit, { recursive: true });
     await operate();
     await untilMended(started, 'audit_log');
+  },
+  BUDGET_MS,
+);
+
+it(
+  'reports that expiry is suspended after a start without the other member, until that one returns',
+  async () => {
+    const first = await startedNode(nodes);
+    const second = await startedNode(nodes, { AETHEL_LATTICE_NODES: first.url });
+    const put = () => talk(`${keyUrl(second.url, 'key')}?w=all`, 'PUT', { value: 1, ttl_ms: 3_600_000 });
+    await until(async () => (await put()).body['acks'] === 2 || null, nodes);
+    for (const { node } of [first, second]) await node.halt();
+    second.node.start(second.env);
+    await expectDegraded(second, 'expiry', /expiry is suspended/, 503);
+    first.node.start(first.env);
+    await untilMended(second, 'expiry');
+  },
+  BUDGET_MS,
+);
+
+(spawnSync('strace', ['true']).status === 0 ? it : it.skip)(
+  'reports a disk whose flushes take a second (skipped without strace)',
+  async () => {
+    const started = await startedNode(nodes);
+    await started.node.halt();
+    started.node.output = '';
+    const delay = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:delay_exit=1s'];
+    started.node.start(started.env, [], ['strace', '-Df', '--seccomp-bpf', '-o', '/dev/null', ...delay]);
+    await started.node.says('LATTICE READY', BUDGET_MS);
+    for (const value of [1, 2]) await talk(keyUrl(started.url, 'key'), 'PUT', { value }, {}, BUDGET_MS);
+    await expectDegraded(started, 'slow_disk', /the disk is slow/);
   },
   BUDGET_MS,
 );

@@ -52,7 +52,7 @@ describe('signals of a node', () => {
       `AETHEL_LOG_FILE=${file}\nAETHEL_LOG_FORMAT=json\nAETHEL_LOG_LEVEL=debug\nAETHEL_NODE_NAME=other\n`,
     );
     node.kill('SIGHUP');
-    await node.says('Settings that were changed need a restart', BUDGET_MS);
+    await node.says(/condition.{1,3}restart_needed.*AETHEL_NODE_NAME/, BUDGET_MS);
     expect(await put(OLD_TOKEN)).toBe(401);
     expect(await put(NEW_TOKEN)).toBe(200);
     const lines = await until(async () => {
@@ -63,7 +63,9 @@ describe('signals of a node', () => {
       message: 'Reloaded',
       changed: ['AETHEL_API_TOKEN', 'AETHEL_LOG_LEVEL', 'AETHEL_LOG_FORMAT', 'AETHEL_LOG_FILE'],
     });
-    expect(lines[1]).toMatchObject({ level: 'warn', settings: ['AETHEL_NODE_NAME'] });
+    expect((await talk(`${url}/ready`)).body['warnings']).toEqual([
+      expect.stringContaining('AETHEL_NODE_NAME'),
+    ]);
     expect(node.output + readFileSync(file, 'utf8')).not.toContain(NEW_TOKEN);
   });
 

@@ -48,3 +48,33 @@ it(
   },
   2 * BUDGET_MS,
 );
+
+it(
+  'a watch gets nothing once its token is refused',
+  async () => {
+    const file = join(newDirectory(), 'api.tokens');
+    const bearer = (name: string, role: string) => ({
+      Authorization: `Bearer ${runToken(['add', name, role], file)}`,
+    });
+    const [reader, writer] = [bearer('reader', 'read'), bearer('writer', 'write')];
+    const [node, port] = [new NodeProcess(), await freePort()];
+    const url = `http://127.0.0.1:${port}`;
+    nodes.push(node);
+    node.start(environment(port, { AETHEL_API_TOKENS_FILE: file }));
+    await node.says('LATTICE READY', BUDGET_MS);
+    const watch = await fetch(`${url}/api/lattice/watch`, { headers: reader });
+    let delivered = '';
+    const ended = (async () => {
+      for await (const chunk of watch.body ?? []) delivered += Buffer.from(chunk as Uint8Array).toString();
+    })().catch(() => undefined);
+    runToken(['revoke', 'reader'], file);
+    await until(
+      async () => (await talk(keyUrl(url, 'k'), 'GET', undefined, reader)).status === 401 || null,
+      nodes,
+    );
+    expect((await talk(keyUrl(url, 'k'), 'PUT', { value: 'secret' }, writer)).status).toBe(201);
+    await ended;
+    expect([watch.status, delivered.includes('secret')]).toEqual([200, false]);
+  },
+  BUDGET_MS,
+);

@@ -4,15 +4,19 @@ import { metricOf, talk } from './talk.ts';
 
 const BUDGET_MS = 40_000;
 
-/** @param words what `/ready` and `aethel doctor` say about it */
+/**
+ * @param words what `/ready` and `aethel doctor` say about it
+ * @param status of `/ready`
+ */
 export async function expectDegraded(
   { node, url, env }: StartedNode,
   condition: string,
   words: RegExp,
+  status = 200,
 ): Promise<void> {
   await node.says(`[HEALTH] Degraded  condition=${condition} `, BUDGET_MS);
   const ready = await talk(`${url}/ready`);
-  expect([ready.status, String(ready.body['warnings'])]).toEqual([200, expect.stringMatching(words)]);
+  expect([ready.status, String(ready.body['warnings'])]).toEqual([status, expect.stringMatching(words)]);
   expect(await metricOf(url, `aethel_degraded{condition="${condition}"}`)).toBe(1);
   const doctor = new NodeProcess();
   try {

@@ -71,6 +71,11 @@ export class Connections {
     return connection;
   }
 
+  /** The sockets on which requests arrive now. */
+  sockets(): readonly Socket[] {
+    return [...this.#open].map(({ socket }) => socket);
+  }
+
   /** The number of open connections from this address. */
   countOf(address: string): number {
     return this.#counts.get(address) ?? 0;

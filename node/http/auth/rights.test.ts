@@ -8,6 +8,7 @@ import type { HttpServer } from '../server/server.ts';
 import { saltedHash, type Rights } from './tokens.ts';
 
 const SECRET = 's'.repeat(43);
+const BEARER = { Authorization: `Bearer aethel_00000001_${SECRET}` };
 const STATE = '/api/lattice/state';
 const ENTRY = '/api/lattice/entry';
 const DELETE_PREFIX = '/api/lattice/delete-prefix';
@@ -93,20 +94,67 @@ it.each(['/api/lattice/watch#&prefix=own/', 'http://x&prefix=own%2F@localhost/ap
   },
 );
 
-it('ends a watch when its token is revoked', async () => {
-  const hash = saltedHash('', `aethel_00000001_${SECRET}`);
-  const apiTokens = new Map([['00000001', { salt: '', hash, rights: LIMITED }]]);
-  const { port } = await start(LIMITED, { apiTokens, streamHeartbeatMs: 10 });
-  const { status, socket } = await open(port, '/api/lattice/watch?prefix=own%2F');
-  expect(status).toBe('200');
-  apiTokens.clear();
-  await once(socket.resume(), 'close');
+describe('a reload', () => {
+  const ALL: Rights = { read: [''], write: [''], operate: false };
+  const head = (line: string, more = ''): string =>
+    `${line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: ${BEARER.Authorization}\r\n${more}\r\n`;
+  const UPLOAD = 'Expect: 100-continue\r\nContent-Type: application/json\r\nContent-Length: 11\r\n';
+  const OPEN = [
+    ['a watch', head('GET /api/lattice/watch')],
+    ['a watch with a request behind it', head('GET /api/lattice/watch') + head('GET /health')],
+    ['a stream of events', head('GET /api/lattice/events')],
+    ['an upload', head(`PUT ${STATE}/k`, UPLOAD)],
+  ] as const;
+
+  describe.each([
+    ['revokes', null],
+    ['narrows', LIMITED],
+  ])('that %s a token', (_change, rights) => {
+    it.each(OPEN)('ends %s', async (_what, request) => {
+      const { socket, reload } = await begin(request);
+      await once(socket, 'data');
+      reload(rights);
+      await once(socket, 'close');
+      expect(socket.destroyed).toBe(true);
+    });
+  });
+
+  it('ends a long poll without an answer', async () => {
+    const { socket, reload, lattice } = await begin(head(`GET ${STATE}?wait=30`));
+    await new Promise((parked) => (lattice.stateUnlike = () => new Promise(() => parked(null))));
+    reload(null);
+    await once(socket.resume(), 'close');
+    expect(socket.bytesRead).toBe(0);
+  });
+
+  it('leaves alone what is still allowed', async () => {
+    const { socket, reload } = await begin(head(`PUT ${STATE}/k`, UPLOAD));
+    await once(socket, 'data');
+    reload({ ...ALL, operate: true });
+    socket.write('{"value":1}');
+    expect(String(await once(socket, 'data'))).toMatch(/^HTTP\/1.1 201/);
+  });
+
+  async function begin(request: string) {
+    const token = { salt: '', hash: saltedHash('', `aethel_00000001_${SECRET}`), rights: ALL };
+    const apiTokens = new Map([['00000001', token]]);
+    const { port, server, lattice } = await start(ALL, { apiTokens });
+    const socket = connect(port, '127.0.0.1').on('error', ignore);
+    sockets.push(socket);
+    socket.write(request);
+    const reload = (rights: Rights | null): void => {
+      if (rights === null) apiTokens.clear();
+      else apiTokens.set('00000001', { ...token, rights });
+      server.recheck();
+    };
+    return { socket, reload, lattice };
+  }
 });
 
 it('cuts a backup off when its token is revoked', async () => {
   const hash = saltedHash('', `aethel_00000001_${SECRET}`);
   const apiTokens = new Map([['00000001', { salt: '', hash, rights: OPERATOR }]]);
-  const { port, lattice } = await start(OPERATOR, { apiTokens, closedReads: false });
+  const { port, lattice, server } = await start(OPERATOR, { apiTokens, closedReads: false });
   const { promise: revoked, resolve } = Promise.withResolvers<void>();
   lattice.backup = async function* () {
     yield Buffer.from('before');
@@ -115,6 +163,7 @@ it('cuts a backup off when its token is revoked', async () => {
   };
   const response = await fetch(`http://127.0.0.1:${port}/api/lattice/backup`, { headers: BEARER });
   apiTokens.clear();
+  server.recheck();
   resolve();
   await expect(response.text()).rejects.toThrow('terminated');
 });
@@ -157,8 +206,6 @@ it('has a switch of its own for metrics', async () => {
   expect((await call(closed.port, 'GET', STATE)).status).toBe(200);
 });
 
-const BEARER = { Authorization: `Bearer aethel_00000001_${SECRET}` };
-
 /** Sends the target as it is, and stops reading after the first bytes of the answer. */
 async function open(
   port: number,
@@ -176,11 +223,11 @@ async function open(
 async function start(
   rights: Rights,
   options: ApiOptions,
-): Promise<{ readonly port: number; readonly lattice: FakeLattice }> {
+): Promise<{ readonly port: number; readonly lattice: FakeLattice; readonly server: HttpServer }> {
   const lattice = new FakeLattice();
   const hash = saltedHash('', `aethel_00000001_${SECRET}`);
   const apiTokens = new Map([['00000001', { salt: '', hash, rights }]]);
   const server = apiServer({ api: lattice }, { apiTokens, insecure: true, closedReads: true, ...options });
   servers.push(server);
-  return { port: await server.listen(), lattice };
+  return { port: await server.listen(), lattice, server };
 }

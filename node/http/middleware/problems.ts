@@ -2,7 +2,7 @@
  * Turns every failure into one RFC 9457 problem. Routes throw an HttpProblem. Any other error is translated here, so
  * that all failures look alike and no internals leak.
  */
-import type { ServerResponse } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ErrorRequestHandler, RequestHandler } from 'express';
 import type { z } from 'zod';
 import {
@@ -43,9 +43,13 @@ export const unknownRoute: RequestHandler = ({ path }) => {
 };
 
 /** The app's error handler. If an answer has already begun, Express closes the connection instead. */
-export function problemHandler(logger: Logger): ErrorRequestHandler {
+export function problemHandler(
+  logger: Logger,
+  onProblem?: (problem: HttpProblem, from?: string) => void,
+): ErrorRequestHandler {
   return (error: unknown, request, response, next) => {
     const problem = problemOf(error);
+    onProblem?.(problem, request.socket.remoteAddress);
     if (problem.slug === 'internal') {
       logger.error('request failed', {
         method: request.method,
@@ -67,11 +71,18 @@ export function sendProblem(response: ServerResponse, problem: HttpProblem): voi
   setSecurityHeaders(response);
   response.setHeaders(new Map(Object.entries(problem.headers)));
   response.setHeader('Content-Type', PROBLEM_TYPE).setHeader('Content-Length', Buffer.byteLength(text));
-  const willClose = !response.shouldKeepAlive || problem.headers['Connection'] === 'close';
+  // Node closes the connection if it never asked for the body, and the client may have begun to send it anyway.
+  const willClose =
+    !response.shouldKeepAlive || problem.headers['Connection'] === 'close' || awaitsContinue(request);
   if (willClose && !request.complete && !request.readableEnded) {
     response.write(text);
     endAfterUpload(response);
   } else response.end(text);
+}
+
+/** Whether the client has sent `Expect: 100-continue`. The server refuses every other expectation. */
+export function awaitsContinue({ headers, httpVersion }: IncomingMessage): boolean {
+  return headers.expect !== undefined && httpVersion === '1.1';
 }
 
 /**

@@ -1,12 +1,12 @@
 /**
  * Reads a request's body: `application/json` in UTF-8, uncompressed, bounded, and parsed without loss. Wrong headers
- * are refused before any of the body is read.
+ * are refused before any of the body is read, or asked for with `100 Continue`.
  */
-import type { IncomingMessage } from 'node:http';
+import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { z } from 'zod';
 import { parseJsonExactly, type ExactJson } from './json.ts';
 import { HttpProblem } from '../../errors.ts';
-import { describeIssues } from '../middleware/problems.ts';
+import { awaitsContinue, describeIssues } from '../middleware/problems.ts';
 
 /** No two `*` can match the same spaces, which would make backtracking take quadratic time. */
 const JSON_TYPE = /^application\/json(?: *; *charset="?utf-8"?)?$/i;
@@ -43,7 +43,7 @@ export function parseBody<S extends z.ZodType>({ value }: ExactJson, schema: S):
  * @throws HttpProblem, or rejects with it
  */
 export function readJsonBytes(
-  request: IncomingMessage,
+  request: IncomingMessage & { readonly res?: ServerResponse },
   bytesMax: number,
   admit?: Admit,
 ): Promise<Uint8Array> {
@@ -59,6 +59,7 @@ export function readJsonBytes(
     );
   }
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
+  if (awaitsContinue(request)) request.res?.writeContinue();
   return request.readableEnded ? Promise.resolve(new Uint8Array()) : readBytes(request, bytesMax, admit);
 }
 

@@ -85,8 +85,6 @@ export function backupRoutes(
     try {
       for await (const piece of pieces) {
         if (gone.signal.aborted || closing.aborted) break;
-        // The token may have been revoked since the last piece.
-        assertOperator(response.req);
         if (response.write(piece)) continue;
         const patience = setTimeout(() => gone.abort(), PATIENCE_BEATS * limits.streamHeartbeatMs);
         await once(response, 'drain', { signal: gone.signal }).finally(() => clearTimeout(patience));

@@ -24,19 +24,16 @@ export function whenConsistent<T>(
   act: () => T | Promise<T>,
 ): T | Promise<T> {
   checkContact(api, response);
-  const session = response.req.headers['aethel-session'];
-  if (session === undefined || session === 'new') return act();
-  return awaitSpans(api, parseSession(String(session))).then(act);
+  const spans = sessionOf(response.req);
+  return spans.length === 0 ? act() : awaitSpans(api, spans).then(act);
 }
 
 /** Marks the answer of a node that is cut off. @throws HttpProblem if the client wants no such answer */
 export function checkContact(api: LatticeApi, response: ServerResponse): void {
-  const required = response.req.headers['aethel-require'];
-  if (required !== undefined && required !== 'contact')
-    throw new HttpProblem('bad-request', 'Aethel-Require: must be contact.');
+  const isRequired = requiresContact(response.req);
   if (!api.isCutOff()) return;
   response.setHeader('Aethel-Cut-Off', 'true');
-  if (required !== undefined)
+  if (isRequired)
     throw new HttpProblem('cut-off', 'This node reaches no other member. Use another node.', NOT_DONE);
 }
 
@@ -51,7 +48,17 @@ export function sessionHeader(
   return token === '' ? {} : { 'Aethel-Session': token };
 }
 
-function parseSession(header: string): readonly Span[] {
+/** @throws HttpProblem for a malformed header */
+export function requiresContact({ headers }: IncomingMessage): boolean {
+  const required = headers['aethel-require'];
+  if (required === undefined || required === 'contact') return required !== undefined;
+  throw new HttpProblem('bad-request', 'Aethel-Require: must be contact.');
+}
+
+/** The client's earlier writes. @throws HttpProblem for a malformed header */
+export function sessionOf({ headers }: IncomingMessage): readonly Span[] {
+  const header = String(headers['aethel-session'] ?? 'new');
+  if (header === 'new') return [];
   if (!SESSION.test(header))
     throw new HttpProblem(
       'bad-request',

@@ -6,6 +6,7 @@
  */
 import type { Request, Response } from 'express';
 import { HttpProblem } from '../../errors.ts';
+import { succeeds } from '../auth/grants.ts';
 import { stoppingProblem } from '../middleware/problems.ts';
 import type { RouteContext } from './context.ts';
 
@@ -45,7 +46,7 @@ export class EventStreams {
    * @returns false when nothing may be written
    */
   begin(request: Request, response: Response, beat: () => void, closed: () => void): boolean {
-    const { assertReader, closing, limits } = this.#context;
+    const { closing, limits } = this.#context;
     response.once('close', closed);
     response.status(200).set({ 'Content-Type': 'text/event-stream; charset=utf-8', ...UNBUFFERED });
     const end = (): void => {
@@ -55,11 +56,7 @@ export class EventStreams {
       end();
       return false;
     }
-    const { path } = request;
-    // The client's token may have been revoked since the last heartbeat.
-    const beatOrEnd = (): void =>
-      succeeds(() => assertReader(request, path)) ? beat() : void response.destroy();
-    const heartbeat = setInterval(beatOrEnd, limits.streamHeartbeatMs);
+    const heartbeat = setInterval(beat, limits.streamHeartbeatMs);
     closing.addEventListener('abort', end, { once: true });
     const { socket } = request;
     socket.once('end', end);
@@ -69,14 +66,5 @@ export class EventStreams {
       socket.off('end', end);
     });
     return true;
-  }
-}
-
-function succeeds(check: () => unknown): boolean {
-  try {
-    check();
-    return true;
-  } catch {
-    return false;
   }
 }

@@ -70,7 +70,7 @@ export class IdempotencyCache {
    * @throws HttpProblem when the key belongs to another request, and whatever `act` throws
    */
   once(request: IncomingMessage, content: () => string, act: () => Promise<Reply>): Promise<Reply> {
-    const key = keyOf(request);
+    const key = idempotencyKeyOf(request);
     return key === null
       ? act()
       : this.#once(this.#credentialOf(request), key, fingerprintOf(request, content()), act);
@@ -125,7 +125,8 @@ async function replay(first: Entry, fingerprint: string): Promise<Reply> {
   return { ...reply, headers: { ...reply.headers, ...REPLAYED } };
 }
 
-function keyOf({ headers }: IncomingMessage): string | null {
+/** @throws HttpProblem for a malformed header */
+export function idempotencyKeyOf({ headers }: IncomingMessage): string | null {
   const header = headers['idempotency-key'];
   if (header === undefined) return null;
   const parts = KEY.exec(String(header));

@@ -4,6 +4,7 @@ import type { ProofDocument, ReadEntry, WriteAnswer } from '../../ports.ts';
 import type { AckDemand, Precondition, WriteEntry, Written } from '../../protocol/inputs-effects.ts';
 import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../protocol/state/key-range.ts';
 import { assertCovered } from '../auth/auth.ts';
+import type { Prefixes } from '../auth/tokens.ts';
 import { Backpressure } from '../admission/backpressure.ts';
 import { parseBody, readBody } from '../request/body.ts';
 import { sessionHeader, whenConsistent } from './consistency.ts';
@@ -27,7 +28,7 @@ import {
 } from '../schemas.ts';
 import { stateHandler } from './state.ts';
 import { absentText, entryResponseText, proofText, replacedText } from './views.ts';
-import { ackDemandOf, acksText, LOCAL, write } from './writes.ts';
+import { ackDemandOf, acksText, assertWriteHeaders, LOCAL, write } from './writes.ts';
 
 /** Two keys fit, even if each of their bytes is escaped. */
 const PREFIX_BODY_BYTES_MAX = 8_192;
@@ -50,8 +51,7 @@ export function keyRoutes(context: RouteContext): Router {
     })
     .put((request, response) => {
       const { key } = request.params;
-      const writable = assertWriter(request);
-      const acks = ackDemandOf(context, request);
+      const { writable, acks } = checkWrite(request);
       assertKey(key);
       assertCovered(writable, key);
       assertNoDots(key);
@@ -62,8 +62,7 @@ export function keyRoutes(context: RouteContext): Router {
     })
     .delete((request, response) => {
       const { key } = request.params;
-      const writable = assertWriter(request);
-      const acks = ackDemandOf(context, request);
+      const { writable, acks } = checkWrite(request);
       assertKey(key);
       assertCovered(writable, key);
       const precondition = preconditionOf(request);
@@ -81,8 +80,7 @@ export function keyRoutes(context: RouteContext): Router {
       return whenConsistent(api, response, () => readKey(request, response, key, proof === '1'));
     })
     .post((request, response) => {
-      const writable = assertWriter(request);
-      const acks = ackDemandOf(context, request);
+      const { writable, acks } = checkWrite(request);
       const precondition = preconditionOf(request);
       return backpressure.withBody(request, 1, (json) => {
         const entry = readEntry(json, parseBody(json, EntryRequest));
@@ -96,8 +94,7 @@ export function keyRoutes(context: RouteContext): Router {
     .route('/api/lattice/state')
     .get(stateHandler(context))
     .post((request, response) => {
-      const writable = assertWriter(request);
-      const acks = ackDemandOf(context, request);
+      const { writable, acks } = checkWrite(request);
       assertUnconditional(request);
       return backpressure.withBody(request, BATCH_ENTRIES_MAX, (json) => {
         // mutation point: read-batch
@@ -111,8 +108,7 @@ export function keyRoutes(context: RouteContext): Router {
   router
     .route('/api/lattice/delete-prefix')
     .post(async (request, response) => {
-      const writable = assertWriter(request);
-      const acks = ackDemandOf(context, request);
+      const { writable, acks } = checkWrite(request);
       assertUnconditional(request);
       const { prefix, after = null } = await readBody(request, DeletePrefixRequest, PREFIX_BODY_BYTES_MAX);
       assertCovered(writable, prefix);
@@ -129,6 +125,13 @@ export function keyRoutes(context: RouteContext): Router {
     .all(onlyMethods('POST'));
 
   return router;
+
+  /** What all writes check before they read a body. */
+  function checkWrite(request: Request): { readonly writable: Prefixes; readonly acks: AckDemand | null } {
+    const writable = assertWriter(request);
+    assertWriteHeaders(request);
+    return { writable, acks: ackDemandOf(context, request) };
+  }
 
   function readKey(
     request: Request,

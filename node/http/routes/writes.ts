@@ -5,7 +5,8 @@
 import type { IncomingMessage } from 'node:http';
 import type { WriteAnswer } from '../../ports.ts';
 import type { AckDemand, Precondition, WriteEntry } from '../../protocol/inputs-effects.ts';
-import { sessionHeader } from './consistency.ts';
+import { requiresContact, sessionHeader, sessionOf } from './consistency.ts';
+import { idempotencyKeyOf } from './idempotency-cache.ts';
 import { weakTagsNote } from '../request/etags.ts';
 import { HttpProblem } from '../../errors.ts';
 import { stoppingProblem } from '../middleware/problems.ts';
@@ -35,6 +36,11 @@ export function ackDemandOf(
   // A version is a hash of key and value, so it would let the client test guesses about other writes.
   assertReaderOfAll(request);
   return { ...parseW(w), timeoutMs, withSignatures: true };
+}
+
+/** Refuses a write with a malformed header before its body is read. @throws HttpProblem */
+export function assertWriteHeaders(request: IncomingMessage): void {
+  for (const parse of [deadlineOf, idempotencyKeyOf, requiresContact, sessionOf]) parse(request);
 }
 
 function parseW(w: string): Pick<AckDemand, 'need' | 'zones'> {

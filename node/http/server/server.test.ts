@@ -3,13 +3,13 @@ import { HttpServer } from './server.ts';
 
 const { jest } = import.meta;
 
-it('survives failed accepts and reports them once a minute', async () => {
+it('survives failed accepts and reports them', async () => {
   const server = new HttpServer({ host: '127.0.0.1', port: 0 });
-  const told: [string, number][] = [];
-  server.onRefused = (error, connections) => told.push([error.message, connections]);
+  const problems: string[] = [];
+  server.onProblem = ({ message }) => problems.push(message);
   const port = await server.listen();
-  for (let n = 0; n < 3; n += 1) socketOf(port).emit('error', new Error('accept EMFILE'));
-  expect(told).toEqual([['accept EMFILE', 1]]);
+  socketOf(port).emit('error', new Error('accept EMFILE'));
+  expect(problems).toEqual(['Connections cannot be accepted: accept EMFILE.']);
   expect((await fetch(`http://127.0.0.1:${port}/health`)).status).toBe(200);
   await server.close();
 });

@@ -16,7 +16,7 @@ import { answerHalfClosed, CoalescingRequest } from '../../internals/http-server
 import { Admission } from '../admission/admission.ts';
 import type { LimitOverrides } from '../admission/limits.ts';
 import { DrainTimer } from './drain-timer.ts';
-import { rawProblem, sendProblem } from '../middleware/problems.ts';
+import { awaitsContinue, rawProblem, sendProblem } from '../middleware/problems.ts';
 import { answerStarting } from './starting.ts';
 import type { TlsListener, TlsOptions } from './tls-listener.ts';
 
@@ -41,11 +41,12 @@ export interface HttpServerOptions extends LimitOverrides {
 
 /** Emitted on the app when its server begins to close. */
 export const CLOSING = 'closing';
+/** Emitted on the app when tokens or access settings may have changed. */
+export const RELOADED = 'reloaded';
 
 const DRAIN_MS = 2000;
 const REQUEST_TIMEOUT_MS = 30_000;
 const KEEP_ALIVE_MS = 65_000;
-const REFUSED_TOLD_MS = 60_000;
 /** Connections that the system keeps until they are accepted. With Node's 511, further ones retry after a second. */
 const BACKLOG = 4_096;
 /** Header fields of one request; the default of Apache and Envoy. Each takes about 150 bytes beside its text. */
@@ -67,10 +68,8 @@ export class HttpServer {
   #app: ServedApp | null = null;
   readonly #claimsMember = (request: IncomingMessage): boolean => this.#app?.claimsMember?.(request) ?? false;
   #port = 0;
-  /** called at most once a minute, with the number of connections that the system refused since the last call */
-  onRefused: (error: Error, connections: number) => void = () => undefined;
-  #refused = 0;
-  #refusedTold = Number.NEGATIVE_INFINITY;
+  /** called for each request or connection that is refused before it reaches the app */
+  onProblem: (problem: HttpProblem, from?: string) => void = () => undefined;
   #closing: Promise<void> | null = null;
 
   constructor(options: HttpServerOptions) {
@@ -102,6 +101,8 @@ export class HttpServer {
     this.#server.on('connection', (socket) => this.admission.connections.add(socket));
     answerHalfClosed(this.#server);
     this.#server.on('clientError', (error, socket) => this.#refuseBroken(error, socket));
+    // Without this listener, Node would ask for every body. Now the route does, when it begins to read.
+    this.#server.on('checkContinue', (request, response) => this.#receive(request, response, null));
     this.#server.on('checkExpectation', (request: IncomingMessage, response: ServerResponse) => {
       const problem = new HttpProblem('expectation-failed', 'Only "Expect: 100-continue" is supported.');
       this.#receive(request, response, problem);
@@ -115,9 +116,14 @@ export class HttpServer {
       if (isWrite(request) && !claimsMember) this.#drainTimer.noteWrite(performance.now());
       if (this.#closing !== null) response.setHeader('Connection', 'close');
       const problem = overload ?? refusal ?? this.#problemOf(request);
-      if (problem !== null) sendProblem(response, problem);
-      else if (this.#app === null) answerStarting(request, response);
-      else this.#app(request, response);
+      if (problem !== null) {
+        this.onProblem(problem, request.socket.remoteAddress);
+        return sendProblem(response, problem);
+      }
+      if (this.#app === null) return answerStarting(request, response);
+      // Only the body shows whether the claim is true.
+      if (claimsMember && awaitsContinue(request)) response.writeContinue();
+      this.#app(request, response);
     });
   }
 
@@ -161,6 +167,11 @@ export class HttpServer {
     if (cert !== null && key !== null) this.#tls?.renew({ cert, key, clientCa });
   }
 
+  /** Closes the open requests that their token or certificate no longer allows. Call it after a reload. */
+  recheck(): void {
+    this.#app?.emit(RELOADED);
+  }
+
   /** Hands over to the app from the next request on. Call it once. */
   serve(app: ServedApp): void {
     // Express replaces the prototype of each message unless it is `app.request` or `app.response` already. That makes
@@ -178,18 +189,14 @@ export class HttpServer {
     await promise;
     this.#server.off('error', reject);
     // A failed accept (EMFILE) costs only that connection. Without this listener it would end the process.
-    this.#server.on('error', (error) => this.#refuse(error));
+    this.#server.on('error', (error) => this.#refuseConnection(error.message));
+    this.#server.on('drop', () => this.#refuseConnection('too many are open'));
     this.#port = (this.#server.address() as AddressInfo).port;
     return this.#port;
   }
 
-  #refuse(error: Error): void {
-    this.#refused += 1;
-    const now = performance.now();
-    if (now - this.#refusedTold < REFUSED_TOLD_MS) return;
-    this.#refusedTold = now;
-    this.onRefused(error, this.#refused);
-    this.#refused = 0;
+  #refuseConnection(why: string): void {
+    this.onProblem(new HttpProblem('unavailable', `Connections cannot be accepted: ${why}.`));
   }
 
   /** The port in use; 0 before it listens. */

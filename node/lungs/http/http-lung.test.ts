@@ -97,42 +97,17 @@ describe('HttpLung', () => {
     expect(lung.urls()).toHaveLength(2);
   });
 
-  it('finds a member that starts later, and logs the silence once and the return once', async () => {
+  it('finds a member that starts later', async () => {
     const early = await world.server();
     const { port } = early.server.address() as AddressInfo;
     await new Promise((resolve) => early.server.close(resolve));
-    const { events, warnings, notes } = await world.lung({ urls: [early.url] });
-    await eventually(() => warnings.length > 0);
+    const { lung, events } = await world.lung({ urls: [early.url] });
+    const refusing = createTcpServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
+    await once(refusing, 'connection');
+    await new Promise((resolve) => refusing.close(resolve));
     await world.server({ port });
     await eventually(() => eventsOf(events, 'link')[0]);
-    expect(warnings).toEqual(['no HTTP peer answers']);
-    expect(notes).toEqual(['HTTP peers answer again']);
-  });
-
-  it('does not warn when one of two members fails, nor after a single failure of the only one', async () => {
-    const [first, second] = [await world.server(), await world.server({ self: OTHER })];
-    let isSilent = false;
-    const way = await world.proxy(second.url, (answer) => (isSilent ? { ...answer, status: 502 } : answer));
-    const { lung, events, warnings, notes } = await world.lung({ urls: [first.url, way] });
-    await eventually(() => eventsOf(events, 'heard').length === 2);
-    isSilent = true;
-    await fail(OTHER, 6);
-    await new Promise((resolve) => first.server.close(resolve).closeAllConnections());
-    await fail(PEER, 2);
-    expect([warnings, notes]).toEqual([[], []]);
-    await fail(PEER, 2);
-    await eventually(() => warnings.length > 0);
-    isSilent = false;
-    await eventually(() => notes.length > 0);
-    expect([warnings, notes]).toEqual([['no HTTP peer answers'], ['HTTP peers answer again']]);
-
-    async function fail(peer: typeof PEER, times: number): Promise<void> {
-      for (let n = 0; n < times; n += 1) {
-        const before = eventsOf(events, 'silent').length;
-        lung.perform({ type: 'poll', peer, root: ROOT_A, waitMs: 0 });
-        await eventually(() => eventsOf(events, 'silent').length > before);
-      }
-    }
+    expect(lung.urlOf(PEER)).toBe(early.url);
   });
 
   it('counts its bytes by purpose, and so do the routes', async () => {

@@ -267,6 +267,11 @@ export class P2pLung implements Lung {
     return this.#book.addressesOf(peer);
   }
 
+  /** See `AddressBook.ownEndpointsOf`. */
+  ownEndpointsOf(peer: NodeId): readonly string[] {
+    return this.#book.ownEndpointsOf(peer);
+  }
+
   /** Peers that gossip reaches, inside or outside the mesh. */
   meshPeers(): readonly NodeId[] {
     return this.#running?.gossip.peers() ?? [];

@@ -58,7 +58,6 @@ export class EndpointRegistry {
   /** the URL at which each asking member was last tried, with the monotonic ms of the try */
   readonly #askersTried = new Map<NodeId, { readonly url: string; readonly at: number }>();
   #state: 'new' | 'started' | 'stopped' = 'new';
-  #isWarned = false;
 
   constructor(modules: EndpointRegistryModules, options: HttpLungTuning, proxies: Proxies) {
     this.#modules = modules;
@@ -280,7 +279,7 @@ export class EndpointRegistry {
   }
 
   #markAnswered(endpoint: Endpoint): void {
-    const { clock, logger } = this.#modules;
+    const { clock } = this.#modules;
     endpoint.cancelProbe?.();
     endpoint.cancelProbe = null;
     endpoint.failures = 0;
@@ -289,9 +288,6 @@ export class EndpointRegistry {
     endpoint.probeMs = this.#options.probeFirstMs;
     endpoint.answeredAt = clock.monotonicMs();
     this.#unreachable.answered(endpoint.url);
-    if (!this.#isWarned) return;
-    this.#isWarned = false;
-    logger.info('HTTP peers answer again', { tag: TAG, url: endpoint.url });
   }
 
   failed(endpoint: Endpoint, answer: Exclude<Answer, { kind: 'authenticated' | 'aborted' }>): void {
@@ -313,10 +309,6 @@ export class EndpointRegistry {
           this.#scheduleProbe(one);
       }
     }
-    if (this.#isWarned || [...this.#endpoints.values()].some(({ failures }) => failures < failuresMax))
-      return;
-    this.#isWarned = true;
-    logger.warn('no HTTP peer answers', { tag: TAG, urls: this.urls() });
   }
 
   #drop(endpoint: Endpoint, reason: string): void {

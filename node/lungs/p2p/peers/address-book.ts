@@ -420,6 +420,15 @@ export class AddressBook {
       .toReversed();
   }
 
+  /** Endpoints where this member has answered, then those that only it has announced. Latest first. */
+  ownEndpointsOf(peer: NodeId): readonly string[] {
+    return [...this.#entries]
+      .filter(([, { claims }]) => claims.get(peer)?.peer === peer)
+      .toReversed()
+      .toSorted(([, a], [, b]) => Number(b.proven === peer) - Number(a.proven === peer))
+      .map(([endpoint]) => endpoint);
+  }
+
   /** The members of which an address is known for sure: they answered there, or it is configured with their id. */
   located(): ReadonlySet<NodeId> {
     return new Set([...this.#entries.values()].flatMap(({ proven }) => proven ?? []));
