@@ -22,6 +22,7 @@ describe('two nodes with one state directory', () => {
     const original = await usedOnce(a);
     begin({ ...a.env, ...linked(c) }, original);
     await written(a, 'before', nodes);
+    await until(async () => (await ready(a)).status === 200 || null, nodes);
     // The copy writes only until it hears of the original, so the others are frozen until it has written.
     for (const node of [member, original]) node.kill('SIGSTOP');
     const twin = begin({ ...copy.env, ...linked(c) }, copied(original));
