@@ -292,6 +292,7 @@ function heardFrom(node: NodeView, dated: DatedEvent): NodeView {
     case 'restored':
     case 'member':
     case 'collected':
+    case 'recovered':
     case 'damaged':
     case 'disputed':
     case 'stamps':

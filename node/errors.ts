@@ -139,7 +139,9 @@ export class StorageCorruptError extends StartError {
 
   constructor(facts: { readonly serial: number | null; readonly detail: string }, options?: ErrorOptions) {
     super(
-      `the store is corrupt${facts.serial === null ? '' : ` at serial ${facts.serial}`}: ${facts.detail}`,
+      `the store is corrupt${facts.serial === null ? '' : ` at serial ${facts.serial}`}: ${facts.detail}. ` +
+        '"aethel salvage" writes its intact records to a backup, for "aethel restore --replace". Or give the node ' +
+        'the address of a member that knew it. See docs/how-to/recover.md, also for how to accept the loss',
       options,
     );
     this.serial = facts.serial;
@@ -173,13 +175,6 @@ export class StorageLockedError extends StartError {
   }
 }
 
-/** The store lost records, and no member is configured that could return them. */
-export class NodeDamagedError extends StartError {
-  override readonly name = 'NodeDamagedError';
-  readonly code = 'damaged';
-  readonly exitCode = EXIT.store;
-}
-
 // ---- a running node ------------------------------------------------------------------------------------------------
 
 /** The node is shutting down and accepts no more writes. */
@@ -195,7 +190,7 @@ export class NodeStoppingError extends Error {
   }
 }
 
-/** The store lost records, and the members have not returned all of them yet. */
+/** The store lost records or a value, and no member has returned them yet. */
 export class NodeHealingError extends Error {
   override readonly name = 'NodeHealingError';
   readonly code = 'healing';

@@ -193,8 +193,8 @@ export interface StoreMeta {
 export interface StoreFault {
   /** the damaged record's serial; null: records are missing altogether */
   readonly serial: number | null;
-  /** how many records are lost by it; null: unknown */
-  readonly records: number | null;
+  /** the store replaces one that was lost as a whole */
+  readonly isTotal: boolean;
   readonly detail: string;
   /** the start of the damaged bytes, not to be trusted; null: nothing is left */
   readonly bytes: Uint8Array | null;
@@ -208,7 +208,7 @@ export interface Storage {
   /**
    * All sound records in serial order, for a start. A record's bytes are valid until the next one is read.
    *
-   * @param damaged called for damage while the records are read; each load reports it again until `clearDamage`.
+   * @param damaged called for damage while the records are read; each load reports it again until `dropDamaged`.
    *   Without it the first damage throws StorageCorruptError. Damage to `meta` always throws.
    */
   load(damaged?: (fault: StoreFault) => void): {
@@ -225,8 +225,8 @@ export interface Storage {
    * may not be there yet.
    */
   read(serial: number): Uint8Array | null;
-  /** Forgets the damage that the last load reported, because the records are here again. Durable when it resolves. */
-  clearDamage(): Promise<void>;
+  /** Removes what the last load found damaged, and stores this meta. The store is then sound. Call it before any write. */
+  dropDamaged(meta: StoreMeta): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -400,6 +400,8 @@ export interface KeyPage {
 export type Watched = { readonly cursor: string } & (
   | { readonly type: 'put'; readonly entry: ReadEntry }
   | { readonly type: 'delete'; readonly key: string; readonly isExpired?: true }
+  /** the snapshot omits this key, because its value is damaged */
+  | { readonly type: 'unreadable'; readonly key: string }
   /** earlier events are void: all entries follow, in the order of their keys */
   | { readonly type: 'snapshot' }
   /** the snapshot is complete */
@@ -489,12 +491,19 @@ export interface LatticeApi {
   /**
    * Live entries in the order of the keys' UTF-8 bytes. A page ends before `bytesMax` of values, siblings included, but
    * has at least one entry. `next` is its last key when more follow.
+   *
+   * @param isLenient a damaged value does not fail the page; its key is in `unreadable`
    */
   entries(
     listed: Listed,
     limit: number,
     bytesMax: number,
-  ): Promise<{ readonly entries: readonly ReadEntry[]; readonly next: string | null }>;
+    isLenient?: boolean,
+  ): Promise<{
+    readonly entries: readonly ReadEntry[];
+    readonly unreadable?: readonly string[];
+    readonly next: string | null;
+  }>;
   /** Only the keys, without reading a value. */
   keys(listed: Listed, limit: number): Promise<KeyPage>;
   /**
@@ -502,8 +511,9 @@ export interface LatticeApi {
    *
    * @param cursor from an earlier watch, `now`, or null to start with a snapshot. An unknown cursor acts like null
    * @param wake called when there may be more events
+   * @param isLenient a damaged value does not fail the snapshot
    */
-  watch(prefix: string, cursor: string | null, wake: () => void): Watch;
+  watch(prefix: string, cursor: string | null, wake: () => void, isLenient?: boolean): Watch;
   status(): NodeStatus;
   force(mode: 'P2P' | 'HTTP' | null): void;
   /**

@@ -197,7 +197,6 @@ function lungHeard(input: Input): LungName | null {
     case 'unanswered':
     case 'twin':
     case 'certified':
-    case 'healed':
     case 'force':
       return null;
   }

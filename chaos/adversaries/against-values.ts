@@ -4,8 +4,6 @@ import type { LabNode } from '../backends/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
 
-/** Longer than the 30 s for which absent members still count when a damaged node asks who has its root. */
-const ALONE_MS = 35_000;
 /** Tombstones are collected 10 to 20 s after all members have them. */
 const COLLECTED_MS = 60_000;
 /** Four nodes need 12 s of CPU time for 4,200 authors, on two cores that they may share with other tests. */
@@ -67,30 +65,6 @@ export const AGAINST_VALUES: readonly Adversary[] = [
         return status === 504;
       });
       await arena.untilLogged(writer, 'bad_acknowledgement');
-    },
-  },
-  {
-    name: 'echoes',
-    tries: 'A member tells a damaged node that it has the same root, so that the node stops healing.',
-    weakness: [{ point: 'enough-vouch', code: () => 'return this.#vouching.size > 0;' }],
-    async attack(arena) {
-      const [damaged, ...others] = arena.honest;
-      await arena.joinLiar('echoes');
-      for (const node of arena.honest) await node.stop();
-      await damaged.onState(`perl -0777 -pi -e 's/the value of 30[.]/the v lue of 30./g' store/data.mdb`);
-      await damaged.start();
-      const statusOfLost = async (): Promise<number> => (await arena.get(damaged, 'k/30')).status;
-      await arena.until('the liar says that it has the same root', async () => {
-        const { peers, merkle_root: root } = await arena.status(damaged);
-        return peers.some((peer) => peer.merkle_root === root);
-      });
-      await arena.forbid(
-        'the damaged node answers for a key that it has lost',
-        async () => (await statusOfLost()) !== 503,
-        ALONE_MS,
-      );
-      for (const node of others) await node.start();
-      await arena.demand('the damaged node heals', async () => (await statusOfLost()) === 200);
     },
   },
   {

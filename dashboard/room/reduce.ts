@@ -150,6 +150,7 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
     case 'restored':
     case 'member':
     case 'collected':
+    case 'recovered':
     case 'damaged':
     case 'disputed':
     case 'stamps':

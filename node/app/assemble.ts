@@ -34,12 +34,12 @@ import { Api } from '../runtime/api.ts';
 import { ChangeLog } from '../runtime/change-log.ts';
 import { Driver, DRIVER_DEFAULTS } from '../runtime/driver.ts';
 import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from '../runtime/fair-scheduler.ts';
-import { StoreRepair } from '../runtime/store-repair.ts';
 import { Intake } from '../runtime/intake.ts';
 import { Leaving } from '../runtime/leaving.ts';
 import { Lifecycle } from '../runtime/lifecycle.ts';
 import { VERIFICATION_DEFAULTS } from '../runtime/verification.ts';
 import { VERIFYING_DEFAULTS, VerifyingThreads } from '../signing/verifying-threads.ts';
+import { removeLoss } from '../storage/state-directory.ts';
 
 /**
  * Time in which a stopping node may finish acknowledged work, in ms. The contract allows five seconds for the whole
@@ -88,7 +88,7 @@ export async function assembleNode(config: Config, host: NodeHost): Promise<Asse
 /** Parts that need each other receive functions. These run only after all parts exist. */
 function connect(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
   const { logger, server, settings, end } = host;
-  const { config, identity, storage, stateWatch, core, reserve, faults, loss } = state;
+  const { config, identity, storage, stateWatch, core, reserve, loss } = state;
   const metrics = new NodeMetrics({
     status: () => api.status(),
     checks: () => conditions.checks,
@@ -117,10 +117,14 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   const emit = (event: LatticeEvent): void => {
     events.publish(event);
     incidents.observe(event);
-    storeRepair.observe(event);
+    if (event.type === 'recovered') endLoss().catch((error: unknown) => crash(logger, error));
     // If HTTP reaches the peer again, P2P may work again too.
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
+  };
+  // The fetched records must be durable first. If they are not, the next start catches up again.
+  const endLoss = async (): Promise<void> => {
+    if (await driver.settled()) removeLoss(config.stateDir);
   };
   const batchWriter: BatchWriter = {
     writeRecords: (batch) =>
@@ -147,19 +151,6 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     DRIVER_DEFAULTS,
   );
   const changes = new ChangeLog({ clock, durable: (key) => driver.durable(key) });
-  const storeRepair = new StoreRepair(
-    {
-      state: core.state,
-      peers: () => core.peers(),
-      others: () => core.members().counted - 1,
-      settled: () => driver.settled(),
-      clearDamage: () => storage.clearDamage(),
-      healed: () => driver.dispatch({ type: 'healed' }),
-      clock,
-      logger,
-    },
-    loss === null ? null : { loss, faults },
-  );
 
   const { met, wanted, lookups, addresses, discovery, seeds } = makePeerDiscovery(
     config,
@@ -181,7 +172,6 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     reserve,
     core,
     identity,
-    storeRepair,
     leaving,
     changes,
     storage,
@@ -211,10 +201,10 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     logger,
     published: auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value),
     // If the node cannot write now, it publishes the end of the log with the next action.
-    ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
+    ends: (last) => void (core.isHealing || driver.auditEndsWith(last).catch(() => undefined)),
     noted: (action) => metrics.observeAudit(action),
   });
-  const parts = { driver, storeRepair, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
+  const parts = { driver, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
   const conditions: ConditionWatch = new ConditionWatch(
     { clock, logger },
     checksOf({ ...state, ...parts, incidents, addresses }),
@@ -250,8 +240,9 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       http,
       p2p,
       lookups,
-      storeRepair,
-      reachable: () => core.members().reachable,
+      loss,
+      // A healing node signs nothing.
+      reachable: () => (core.isHealing ? 0 : core.members().reachable),
       watches: [stateWatch, conditions, addresses, ...secretWatches],
       discovery,
     },
@@ -308,7 +299,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         sink: http.sink,
         isOutsider: (member) => core.isOutsider(member),
         records: () => core.state.recordCount(),
-        flags: () => ({ isHealing: core.isHealing, ...core.syncFlags }),
+        flags: () => core.syncFlags,
         onAsker: (member, host, port) => http.askedBy(member, host, port),
         onBytes: metrics.bytesOf('http'),
         duplicateIds,

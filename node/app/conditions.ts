@@ -3,18 +3,20 @@
  * doing has a row here. This one table feeds `/ready`, the status, the log, the metrics and `aethel doctor`.
  * docs/how-to/monitor.md lists the names.
  */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Config } from '../config/config.ts';
 import { expiring, notValid } from '../config/tls.ts';
 import type { Check } from '../observe/condition-watch.ts';
 import type { Incidents } from '../observe/incidents.ts';
+import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import { describeClock } from '../protocol/upkeep/own-clock.ts';
 import { NEARLY_FULL } from '../runtime/disk-reserve.ts';
 import type { Driver } from '../runtime/driver.ts';
-import type { StoreRepair } from '../runtime/store-repair.ts';
 import type { Leaving } from '../runtime/leaving.ts';
 import type { Lungs } from './lungs.ts';
-import { isAlone, type OpenState } from './open-state.ts';
+import { isAlone, summaryOf, type OpenState } from './open-state.ts';
 
 /** A part that the node can run without. `failure`: why it does not work now; null: it works. */
 interface Fallible {
@@ -24,7 +26,6 @@ interface Fallible {
 /** The parts of a node that the health checks read. */
 export interface CheckedParts extends OpenState {
   readonly driver: Driver;
-  readonly storeRepair: StoreRepair;
   readonly leaving: Leaving;
   readonly lungs: Lungs;
   readonly settings: Fallible & {
@@ -49,6 +50,8 @@ const START_PATIENCE_MS = 5_000;
 const SYNC_PATIENCE_MS = 60_000;
 /** A text names at most this many members. */
 const NAMED_MAX = 5;
+const SALVAGE =
+  'stop the nodes, then `aethel salvage` and `aethel restore --replace` (docs/how-to/recover.md)';
 const RENEW = 'Renew it and replace the file; no restart is needed. `aethel tls init` renews what it made.';
 
 /** All health checks: first those that block readiness, then the warnings. */
@@ -58,20 +61,23 @@ export function checksOf(parts: CheckedParts): readonly Check[] {
 }
 
 /** Why a node is not ready: clients are better off at another one. */
-function reasonsOf({
-  config,
-  core,
-  driver,
-  storeRepair,
-  leaving,
-  stateWatch,
-}: CheckedParts): readonly Check[] {
+function reasonsOf({ config, core, driver, loss, leaving, stateWatch }: CheckedParts): readonly Check[] {
   return [
     { name: 'stopping', find: () => !driver.takesWrites && 'stopping', remedy: 'Use another node.' },
     {
       name: 'healing',
-      find: () => prefixed('healing', storeRepair.reason),
-      remedy: 'Wait until the members have returned what was lost. See docs/how-to/recover.md.',
+      find: () => {
+        if (!core.isHealing) return null;
+        const reached = reachedBy(core);
+        const isAll = reached.length > 0 && reached.every(({ isHealing }) => isHealing);
+        const others = isAll
+          ? 'every member that it reaches has lost records too'
+          : 'waiting for a member that knew it';
+        return `healing: this node has lost records (${summaryOf(loss?.lost ?? [])}); ${others}`;
+      },
+      remedy:
+        `Start a sound member from before the loss; new nodes do not help. If there is none: ${SALVAGE}. To go on ` +
+        `without the records instead, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart.`,
     },
     {
       name: 'store',
@@ -141,8 +147,36 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
     },
     {
       name: 'damaged_values',
-      find: () => core.damagedValues > 0 && `${core.damagedValues} values are damaged in the store`,
-      remedy: 'Check the disk. If no member returns them, write these keys again or restore a backup.',
+      find: () => {
+        const values = core.damagedValues.lost + core.damagedValues.unreachable;
+        return values > 0 && `${values} values are damaged in the store`;
+      },
+      remedy: () =>
+        core.damagedValues.unreachable > 0
+          ? 'A page of the database is damaged. Run `aethel backup` while the node runs; it names these keys. ' +
+            'Then restart it if members have the data, else `aethel restore --replace` (docs/how-to/recover.md).'
+          : 'Check the disk. If no member returns them, write these keys again; `aethel list` names them.',
+    },
+    {
+      name: 'store_set_aside',
+      find: () => {
+        const files = core.isHealing ? [] : parts.setAside.filter((file) => existsSync(file));
+        return files.length > 0 && `writes that no other member had may be left in ${files.join(', ')}`;
+      },
+      remedy: `To get them back: ${SALVAGE}. Otherwise delete the file.`,
+    },
+    {
+      name: 'member_healing',
+      find: () => {
+        const ids = core.isHealing
+          ? []
+          : reachedBy(core).flatMap(({ id, isHealing }) => (isHealing ? id : []));
+        return (
+          ids.length > 0 &&
+          `these members have lost records, which may be missing here too: ${summaryOf(ids)}`
+        );
+      },
+      remedy: 'If it lasts, run `aethel doctor` at those members.',
     },
     {
       name: 'threads',
@@ -332,6 +366,10 @@ function laggard(core: ReadView): string | null {
     .toSorted((a, b) => a.stableSerial - b.stableSerial);
   if (last === undefined) return null;
   return `${last.id} answers, but its state stays different; it has confirmed ${last.stableSerial} records`;
+}
+
+function reachedBy(core: ReadView): ReturnType<ReadView['peers']> {
+  return core.peers().filter(({ p2p, http }) => p2p.state === 'alive' || http.state === 'alive');
 }
 
 function prefixed(prefix: string, detail: string | null = null): string | null {

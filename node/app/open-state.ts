@@ -1,31 +1,35 @@
 /**
- * Takes the node's state directory and loads the identity, the store, and a core with the stored records. Records that
- * the store lost are healed from the members, unless the operator gives them up. A node without members refuses to
- * start after a loss.
+ * Takes the node's state directory and loads the identity, the store, and a core with the stored records. A store
+ * that lost records keeps the sound ones, and the node is healing until a member or the operator ends the loss. A node
+ * without members refuses to start after a loss.
  */
 import { statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Config } from '../config/config.ts';
+import { StorageCorruptError } from '../errors.ts';
 import type { Identity, BatchWriter, Logger, Storage, StoreFault } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
-import type { Loss } from '../protocol/state/loss.ts';
+import { decodeMetadata, membersOnly } from '../protocol/state/metadata.ts';
 import { DiskReserve } from '../runtime/disk-reserve.ts';
 import { replicaNumber } from '../runtime/replica-number.ts';
-import { describeFault, describeLoss, restore, type Restored } from '../runtime/restore.ts';
+import { describeFault, describeLoss, restore } from '../runtime/restore.ts';
 import { IDENTITY_FILE, loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import {
+  acceptLoss,
   assertNoRestore,
   markStore,
   inspectStateDirectory,
-  recordAcceptedLoss,
+  readLoss,
   RESTORED_SLOT,
   STORE_DIR,
-  removeAcceptance,
+  writeLoss,
+  type StoredLoss,
 } from '../storage/state-directory.ts';
 import { logSlot } from '../storage/slot-report.ts';
 import { takeSlot } from '../storage/slots.ts';
 import { StateWatch } from '../storage/state-watch.ts';
+import { setAsideIn } from '../storage/store-check.ts';
 import { yieldToRequests } from '../system/event-loop.ts';
 import { coreOptionsOf } from './core-options.ts';
 import { namesOf, ownAddresses, systemClock } from './machine.ts';
@@ -40,9 +44,10 @@ export interface OpenState {
   readonly reserve: DiskReserve;
   readonly stateWatch: StateWatch;
   readonly core: Core;
-  /** what the store lost; empty and null when nothing is lost or the operator gave it up */
-  readonly faults: readonly StoreFault[];
-  readonly loss: Loss | null;
+  /** the loss that is open at the start */
+  readonly loss: StoredLoss | null;
+  /** the damaged files that were set aside, now or earlier */
+  readonly setAside: readonly string[];
 }
 
 /** @throws StartError, and the system's own errors */
@@ -62,11 +67,12 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   for (const repair of storage.repairs)
     logger.error('the store was damaged', { tag: 'STARTUP', detail: repair });
   try {
-    mark({ stateDir, storage, logger });
+    const ground = { stateDir, storage, logger };
+    mark(ground);
     const reserve: DiskReserve = new DiskReserve({
       space: () => storage.space(),
-      howToFreeSpace: () => restored.core.howToFreeSpace(),
-      hasKey: (key) => restored.core.state.live(key, 'stub').length > 0,
+      howToFreeSpace: () => core.howToFreeSpace(),
+      hasKey: (key) => core.state.live(key, 'stub').length > 0,
       clock: systemClock,
     });
     const modules = {
@@ -75,22 +81,38 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       clock: systemClock,
       turn: yieldToRequests,
     };
-    const restored = await restore(modules, { stateDir, isAlone: !maySetAside });
-    storage.endLogAfterLoss();
-    if (acceptsLoss) await giveUp(restored, { stateDir, storage, logger });
-    const { faults, loss } = acceptsLoss ? NOTHING_LOST : restored;
-    for (const fault of faults)
-      logger.error('the store lost a record', { tag: 'STARTUP', ...describeFault(fault) });
+    let { core, faults } = await restore(modules);
+    let loss = readLoss(stateDir);
+    const lost = [...(loss?.lost ?? []), ...faults.map(describeLoss)];
+    if (!maySetAside && lost.length > 0)
+      throw new StorageCorruptError({ serial: null, detail: `${stateDir}: ${summaryOf(lost)}` });
+    if (faults.length > 0) {
+      loss = await dropDamaged(ground, faults, { ...loss, lost });
+      ({ core, faults } = await restore(modules));
+    }
+    const record = acceptsLoss ? acceptLoss(stateDir, new Date()) : null;
+    if (record !== null) {
+      logger.error('the operator accepted the loss of damaged records', { tag: 'STARTUP', record });
+      loss = null;
+    }
+    const setAside = setAsideIn(join(stateDir, STORE_DIR));
     const files = [resolve(stateDir, IDENTITY_FILE), storage.file];
     const stateWatch = new StateWatch({ clock: systemClock, logger }, files);
-    return { config, slot, identity, storage, reserve, stateWatch, core: restored.core, faults, loss };
+    return { config, slot, identity, storage, reserve, stateWatch, core, loss, setAside };
   } catch (error) {
     await storage.close();
     throw error;
   }
 }
 
-const NOTHING_LOST = { faults: [], loss: null } as const;
+/** Faults named in a message. Further ones are counted; the log and `store.lost` name all. */
+const NAMED_MAX = 5;
+
+/** The first few of these sentences, as one. */
+export function summaryOf(lost: readonly string[]): string {
+  const more = lost.length > NAMED_MAX ? `; and ${lost.length - NAMED_MAX} more` : '';
+  return lost.slice(0, NAMED_MAX).join('; ') + more;
+}
 
 /** No other member is configured, so the node waits for none and cannot heal from any. */
 export function isAlone({ latticeNodes, p2p, discoveryDns }: Config): boolean {
@@ -136,26 +158,27 @@ function mark({ stateDir, storage, logger }: Ground): void {
 }
 
 /**
- * The operator continues without the lost records. The loss is logged and recorded, and then the store counts as
- * complete.
+ * Records the loss, and then makes the store sound. Its version vector goes too, because it would tell members that
+ * nothing is missing.
+ *
+ * @param open with the facts of an earlier loss that has not ended
  */
-async function giveUp(
-  { faults, trustedMeta }: Restored,
+async function dropDamaged(
   { stateDir, storage, logger }: Ground,
-): Promise<void> {
-  if (faults.length > 0) {
-    const record = recordAcceptedLoss(stateDir, faults.map(describeLoss), new Date());
-    logger.error('the operator accepted the loss of damaged records', {
-      tag: 'STARTUP',
-      faults: faults.length,
-      record,
-    });
-    for (const fault of faults) logger.error('given up', { tag: 'STARTUP', ...describeFault(fault) });
-    // Without this, the node would tell a member that returns with the lost records that they were replaced.
-    if (trustedMeta !== null) await storage.write({ put: [], remove: [], meta: trustedMeta });
-    await storage.clearDamage();
-  }
-  removeAcceptance(stateDir);
+  faults: readonly StoreFault[],
+  open: Partial<StoredLoss> & Pick<StoredLoss, 'lost'>,
+): Promise<StoredLoss> {
+  for (const fault of faults)
+    logger.error('the store lost a record', { tag: 'STARTUP', ...describeFault(fault) });
+  const { metadata, ...meta } = storage.load().meta ?? { sequence: 0, wallMs: 0, counter: 0, metadata: null };
+  const heard =
+    metadata === null ? [] : decodeMetadata(metadata).members.filter(({ heardAtMs }) => heardAtMs > 0);
+  // The members in a store that replaces a lost one were met after the loss.
+  const members = faults.some(({ isTotal }) => isTotal) ? null : heard.map(({ id }) => id);
+  const loss = { atMs: Date.now(), members, ...open };
+  writeLoss(stateDir, loss);
+  await storage.dropDamaged({ ...meta, metadata: metadata && membersOnly(metadata) });
+  return loss;
 }
 
 function newCore(config: Config, identity: Identity, bodies: Storage, disk: DiskReserve): Core {

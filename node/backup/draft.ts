@@ -55,9 +55,10 @@ export class BackupDraft {
    * Assembles and verifies the backup file once the last try is complete. The draft is empty afterwards.
    *
    * @param isRest the last try asked only for what earlier tries lacked. Another command may have deleted them since
+   * @param file another name for the result, in the same directory
    * @returns why the result is no valid backup; null: it is valid, and has replaced the file
    */
-  async finish(isRest: boolean): Promise<CodecError | null> {
+  async finish(isRest: boolean, file = this.#file): Promise<CodecError | null> {
     const earlier = this.#tries();
     let whole = earlier.pop() ?? '';
     try {
@@ -72,7 +73,7 @@ export class BackupDraft {
       this.clear();
       return error;
     }
-    renameSync(whole, this.#file);
+    renameSync(whole, file);
     flushDirectory(dirname(this.#file));
     this.clear();
     return null;
@@ -124,6 +125,7 @@ async function* joined(
   for await (const part of partsOf(last)) {
     if (part.type === 'anew') yield writer.anew(part.paths);
     if (part.type === 'records') yield writer.records(part.records);
+    if (part.type === 'omitted') yield writer.omitted(part.keys);
     if (part.type === 'end') yield writer.end(part.text);
   }
 }

@@ -67,6 +67,7 @@ export async function restoreCluster(
   for await (const winner of winnersIn(file, content)) await bringBack(winner);
   await batch.flush();
   const written = batch.count;
+  for (const key of content.omitted) now.delete(key);
   if (options.deletesOthers) for (const key of now.keys()) await batch.add({ key, value: null });
   await batch.flush();
   const deleted = batch.count - written;

@@ -1,6 +1,7 @@
 /**
  * Restores a backup into an empty state directory. The records keep their authors, versions and signatures; the node
- * itself is a new member, because a backup has no private key.
+ * itself is a new member, because a backup has no private key. A backup can also replace the store of a stopped node.
+ * That node keeps its identity, and its loss ends.
  *
  * The store is built under a temporary name and renamed when complete, so a crash leaves no partial store.
  */
@@ -10,9 +11,10 @@ import { BackupError } from '../errors.ts';
 import { flushDirectory } from '../system/files.ts';
 import type { StoreMeta } from '../ports.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
+import { lockDirectory } from '../storage/directory-lock.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
-import { markStore, RESTORE_DRAFT, STORE_DIR } from '../storage/state-directory.ts';
+import { markStore, removeLoss, RESTORE_DRAFT, STORE_DIR } from '../storage/state-directory.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
 /** The new node has written nothing. It learns the greatest stamp from the records. */
@@ -23,11 +25,35 @@ function isState(name: string): boolean {
   return !name.startsWith(RESTORE_DRAFT) && name !== 'lost+found';
 }
 
-/** @returns how many records there are @throws BackupError, CodecError and errors of the store */
-export async function restoreInto(stateDir: string, file: BackupFile): Promise<number> {
-  const others = existsSync(stateDir) ? readdirSync(stateDir).filter(isState) : [];
-  if (others.length > 0)
-    throw new BackupError(`${stateDir} is not empty; a backup is restored into an empty directory only`);
+/**
+ * @returns how many records there are, and the new name of the store that was replaced
+ * @throws BackupError, CodecError and errors of the store
+ */
+export async function restoreInto(
+  stateDir: string,
+  file: BackupFile,
+  { replaces } = { replaces: false },
+): Promise<{ readonly records: number; readonly replaced: string | null }> {
+  if (!replaces && existsSync(stateDir) && readdirSync(stateDir).some(isState))
+    throw new BackupError(`${stateDir} is not empty; restore into an empty directory, or use --replace`);
+  const store = join(stateDir, STORE_DIR);
+  const replaced = existsSync(store)
+    ? join(stateDir, `replaced-${new Date().toISOString().replaceAll(':', '-')}`)
+    : null;
+  // It fails while a node runs here, and keeps one from starting.
+  const unlock = replaced === null ? null : lockDirectory(store);
+  const records = await writeDraft(stateDir, file).finally(unlock);
+  if (replaced !== null) renameSync(store, replaced);
+  renameSync(join(stateDir, RESTORE_DRAFT), store);
+  flushDirectory(stateDir);
+  await loadOrCreateIdentity(stateDir);
+  markStore(stateDir);
+  removeLoss(stateDir);
+  return { records, replaced };
+}
+
+/** @returns how many records there are */
+async function writeDraft(stateDir: string, file: BackupFile): Promise<number> {
   const content = await verifyBackup(file);
   mkdirSync(stateDir, { recursive: true, mode: 0o700 });
   const draft = join(stateDir, RESTORE_DRAFT);
@@ -45,9 +71,5 @@ export async function restoreInto(stateDir: string, file: BackupFile): Promise<n
     await storage.close();
   }
   if (content.keyCount > 0) throw new BackupError('the backup was changed while it was read');
-  renameSync(draft, join(stateDir, STORE_DIR));
-  flushDirectory(stateDir);
-  await loadOrCreateIdentity(stateDir);
-  markStore(stateDir);
   return serial;
 }

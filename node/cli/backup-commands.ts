@@ -12,9 +12,10 @@ import { CodecError } from '../protocol/codec.ts';
 import { RESTORE_DRAFT, RESTORED_SLOT } from '../storage/state-directory.ts';
 import type { Call, Command } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
-import { shown } from './entries.ts';
+import { shown, warnUnreadable } from './entries.ts';
 import { entriesIn } from './listing-file.ts';
 import { entriesOf, writeEntries } from './whole-state.ts';
+import { SALVAGE_COMMAND } from './salvage-command.ts';
 import { dateOf } from './node-commands.ts';
 import { checkSettings, settingOf } from './settings.ts';
 
@@ -33,7 +34,9 @@ export const BACKUP_COMMANDS: readonly Command[] = [
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
       'file is replaced when the new one is verified. Until then, <file>.part has what was received: the command ' +
       'resumes from it after a broken connection. After an interruption, run the same command again. ' +
-      'The command exits with 7 if the file is damaged. It does not verify standard output; run "aethel verify" on it.',
+      'The command exits with 7 if the file is damaged. It does not verify standard output; run "aethel verify" on it. ' +
+      'Values that the node cannot read are omitted and named, and it exits with 7 too. Such a backup goes to ' +
+      '<file>.incomplete if <file> exists.',
     examples: [
       'aethel backup monday.aethel',
       'docker compose exec -T node aethel backup - > new.aethel && mv new.aethel monday.aethel',
@@ -54,12 +57,13 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     args: '<file>',
     asksNode: true,
     options: [
+      ['--replace', 'replace the store of a stopped node, which keeps its identity; the old store is kept'],
       ['--cluster', 'write the old values to the running cluster, through the node of --at'],
       ['--delete-others', 'with --cluster: delete the keys that the backup does not have'],
     ],
     help:
-      'Without --cluster, it fills AETHEL_STATE_DIR, or the first slot of AETHEL_STATE_SLOTS, which must be empty. ' +
-      'Then start the node. "-" reads standard input. The backup is verified first.',
+      'Without --cluster, it fills AETHEL_STATE_DIR, or the first slot of AETHEL_STATE_SLOTS, which must be empty ' +
+      'unless --replace is given. Then start the node. "-" reads standard input. The backup is verified first.',
     examples: [
       'aethel restore monday.aethel',
       'docker compose run --rm -T node restore - < monday.aethel',
@@ -67,6 +71,7 @@ export const BACKUP_COMMANDS: readonly Command[] = [
     ],
     run: restore,
   },
+  SALVAGE_COMMAND,
   {
     name: 'import',
     summary: 'write the keys and values that "list --json" printed, also those of another version',
@@ -80,24 +85,36 @@ export const BACKUP_COMMANDS: readonly Command[] = [
   },
 ];
 
-async function backup(call: Call): Promise<undefined> {
+async function backup(call: Call): Promise<number> {
   const { args, warn, say } = call;
-  const [file = '-'] = args;
-  const bytes = await (file === '-' ? printBackup(call) : saveBackup(call, file));
+  const [given = '-'] = args;
+  const download = await (given === '-' ? printBackup(call) : saveBackup(call, given));
+  const { file, bytes, omitted } = download;
   if (file === '-') warn(`${bytes} bytes written`);
-  else say(`${file}: ${bytes} bytes`, { file, bytes });
+  else say(`${file}: ${bytes} bytes`, download);
+  warnUnreadable(call, omitted);
+  return omitted.length === 0 ? EXIT.ok : EXIT.no;
 }
 
 async function verify({ args: [file = ''], say }: Call): Promise<number> {
   try {
-    const { note, keyCount } = await verifyBackup(() => bytesOf(file));
+    const { note, keyCount, omitted } = await verifyBackup(() => bytesOf(file));
     const { size, root, timestamp, peerId } = note;
     const text = [
       `valid: ${size} keys with a value, as of ${dateOf(timestamp)}`,
+      ...omitted.map((key) => `omitted, because the node could not read it: ${shown(key)}`),
       `root: ${root}`,
       `signed by ${peerId} (make sure that you trust this node)`,
     ];
-    say(text.join('\n'), { valid: true, keys: size, paths: keyCount, root, timestamp, peer_id: peerId });
+    say(text.join('\n'), {
+      valid: true,
+      keys: size,
+      paths: keyCount,
+      root,
+      timestamp,
+      peer_id: peerId,
+      omitted,
+    });
     return EXIT.ok;
   } catch (error) {
     if (!(error instanceof CodecError)) throw error;
@@ -111,6 +128,7 @@ async function restore(call: Call): Promise<undefined> {
   const isCluster = has('cluster');
   const stray = CLUSTER_OPTIONS.find((option) => has(option) || value(option) !== undefined);
   if (!isCluster && stray !== undefined) throw new CommandError(`--${stray} works only with --cluster`);
+  if (isCluster && has('replace')) throw new CommandError('--replace and --cluster exclude each other');
   const run = async (file: BackupFile): Promise<void> => {
     if (isCluster) {
       const done = await restoreCluster(file, clusterOf(call), { deletesOthers: has('delete-others') });
@@ -119,9 +137,10 @@ async function restore(call: Call): Promise<undefined> {
       say(`${written} keys written, ${deleted} deleted, ${unchanged} unchanged${left}`, done);
       return assertNoneRefused(refused);
     }
-    const dir = stateDirectory();
-    const records = await restoreInto(dir, file);
-    say(`${records} records restored into ${dir}`, { directory: dir, records });
+    const dir = stateDirectory(has('replace'));
+    const { records, replaced } = await restoreInto(dir, file, { replaces: has('replace') });
+    const kept = replaced === null ? '' : `; the old store is now ${replaced}`;
+    say(`${records} records restored into ${dir}${kept}`, { directory: dir, records, replaced });
   };
   await withFile(args[0] ?? '', run).catch((error: unknown): never => {
     if (!(error instanceof CodecError)) throw error;
@@ -165,14 +184,14 @@ function clusterOf({ node, has }: Call): Cluster {
 }
 
 /** On a shared volume, the backup goes into the first slot. The other replicas fetch the data from that one. */
-function stateDirectory(): string {
+function stateDirectory(replaces: boolean): string {
   checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
   const slots = settingOf('AETHEL_STATE_SLOTS');
   if (slots === null) return settingOf('AETHEL_STATE_DIR') ?? '';
   const taken = existsSync(slots) ? readdirSync(slots).find((name) => /^slot-[1-9]/.test(name)) : undefined;
-  if (taken === undefined) return join(slots, RESTORED_SLOT);
+  if (taken === undefined || replaces) return join(slots, RESTORED_SLOT);
   throw new CommandError(
-    `${slots} already holds the slots of a cluster; use --cluster to roll back a running one`,
+    `${slots} already holds the slots of a cluster; use --replace after damage, or --cluster to roll back a running one`,
     EXIT.store,
   );
 }

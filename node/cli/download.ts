@@ -1,5 +1,5 @@
 /** Fetches a backup from a node: to standard output in one try, or into a file in as many tries as it takes. */
-import { lstatSync, statSync } from 'node:fs';
+import { existsSync, lstatSync, statSync } from 'node:fs';
 import type { IncomingMessage } from 'node:http';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -15,32 +15,40 @@ const PAUSE_MS = 1_000;
 const STATUS_SERVER_ERROR = 500;
 const NO_ROOM: ReadonlySet<string> = new Set(['ENOSPC', 'EDQUOT', 'EFBIG']);
 
+/** A backup that has arrived. */
+export interface Download {
+  /** "-": standard output */
+  readonly file: string;
+  readonly bytes: number;
+  /** keys whose values the node could not read */
+  readonly omitted: readonly string[];
+}
+
 /**
  * Does not verify the records. This command usually runs in the node's container: verifying would take the node's
  * memory, and the node gives up on a slow reader.
- *
- * @returns the size of the backup in bytes
  */
-export async function printBackup(call: Call): Promise<number> {
+export async function printBackup(call: Call): Promise<Download> {
   const response = await openBackup(call, BACKUP);
   let bytes = 0;
+  const omitted: string[] = [];
   try {
-    for await (const piece of checked(response)) {
+    for await (const piece of checked(response, omitted)) {
       bytes += piece.length;
       await call.write(piece);
     }
   } catch (error) {
     throw incomplete(error, '');
   }
-  return bytes;
+  return { file: '-', bytes, omitted };
 }
 
 /**
  * Resumes what an earlier command left. Verifies after the download, because a node gives up on a slow reader.
  *
- * @returns the size of the backup in bytes
+ * A backup that omits values does not replace an existing file, which may have the last copy of them.
  */
-export async function saveBackup(call: Call, file: string): Promise<number> {
+export async function saveBackup(call: Call, file: string): Promise<Download> {
   const { warn } = call;
   if (!isReplaceable(file))
     throw new CommandError(
@@ -52,9 +60,11 @@ export async function saveBackup(call: Call, file: string): Promise<number> {
     const held = Array.from(await draft.held(), ([author, sequence]) => `${author}:${sequence}`).join();
     try {
       const response = await openBackup(call, held === '' ? BACKUP : `${BACKUP}?held=${held}`);
-      await pipeline(checked(response), draft.next());
-      const flaw = await draft.finish(held !== '');
-      if (flaw === null) return statSync(file).size;
+      const omitted: string[] = [];
+      await pipeline(checked(response, omitted), draft.next());
+      const name = omitted.length > 0 && existsSync(file) ? `${file}.incomplete` : file;
+      const flaw = await draft.finish(held !== '', name);
+      if (flaw === null) return { file: name, bytes: statSync(name).size, omitted };
       if (held === '') throw new DamagedBackupError(flaw);
       throw new Error('the partial download does not match the state of the node');
     } catch (error) {
@@ -86,11 +96,14 @@ async function openBackup({ node, has }: Call, path: string): Promise<IncomingMe
   );
 }
 
-/** Checks the form and the checksum. @throws when the backup is cut off */
-async function* checked(response: IncomingMessage): AsyncGenerator<Buffer, void, undefined> {
+/** Checks the form and the checksum, and adds to `omitted`. @throws when the backup is cut off */
+async function* checked(
+  response: IncomingMessage,
+  omitted: string[],
+): AsyncGenerator<Buffer, void, undefined> {
   const reader = new BackupReader();
   for await (const chunk of response) {
-    for (const part of reader.push(chunk as Buffer)) void part;
+    for (const part of reader.push(chunk as Buffer)) if (part.type === 'omitted') omitted.push(...part.keys);
     yield chunk as Buffer;
   }
   reader.end();

@@ -78,7 +78,8 @@ export const ENTRY_COMMANDS: readonly Command[] = [
     ],
     help:
       'Prints a key, a tab and the value as JSON on each line. Keys with blanks or special characters are in ' +
-      'quotes, as in JSON. With --json, each line is the JSON of one entry.',
+      'quotes, as in JSON. With --json, each line is the JSON of one entry. Values that the node cannot read ' +
+      'are named on standard error, and the command then exits with 7.',
     examples: ['aethel list --prefix orders/ --limit 10', 'aethel list --json | jq -r .key'],
     run: list,
   },
@@ -146,25 +147,38 @@ async function delPrefix({ value, node, say }: Call, prefix: string): Promise<nu
   return EXIT.ok;
 }
 
-async function list({ value, has, isJson, node, write }: Call): Promise<undefined> {
+async function list(call: Call): Promise<number> {
+  const { value, has, isJson, node, write } = call;
+  let code: number = EXIT.ok;
   const limit = value('limit') ?? 'Infinity';
   if (!/^([1-9]\d{0,14}|Infinity)$/.test(limit)) throw new CommandError(`--limit ${limit} is not a count`);
   const after = value('after');
   const prefix = value('prefix');
   const listed = {
-    filter: prefix === undefined ? '' : `&prefix=${encoded(prefix)}`,
+    filter: (has('keys') ? '&keys=1' : '') + (prefix === undefined ? '' : `&prefix=${encoded(prefix)}`),
     start: after === undefined ? '' : `&after=${encoded(after)}`,
     limit: Number(limit),
+    onUnreadable: (keys: readonly string[]) => {
+      warnUnreadable(call, keys);
+      if (keys.length > 0) code = EXIT.no;
+    },
   };
   for await (const entries of pagesOf(node(), listed)) {
     const lines = entries.map((entry) => {
-      if (isJson) return has('keys') ? (membersOf(entry).get('key') ?? '') : entry.replaceAll(/[\r\n]/g, ' ');
+      if (isJson) return entry.replaceAll(/[\r\n]/g, ' ');
+      if (has('keys')) return shown(JSON.parse(entry) as string);
       const members = membersOf(entry);
       const key = shown(JSON.parse(members.get('key') ?? '""') as string);
-      return has('keys') ? key : `${key}\t${visible(members.get('value') ?? '')}`;
+      return `${key}\t${visible(members.get('value') ?? '')}`;
     });
     await write(lines.map((line) => `${line}\n`).join(''));
   }
+  return code;
+}
+
+/** Names the keys that a listing, a watch or a backup omits. */
+export function warnUnreadable({ warn }: Call, keys: readonly string[]): void {
+  for (const key of keys) warn(`omitted, because its value is damaged at this node: ${shown(key)}`);
 }
 
 function tellWrite(say: Call['say'], text: string): void {

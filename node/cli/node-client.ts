@@ -20,6 +20,8 @@ export interface Question {
   readonly body?: string;
   /** how long the node may be silent */
   readonly silenceMaxMs?: number;
+  /** damaged values are to be named, and not to fail the request */
+  readonly isLenient?: boolean;
   /** statuses that the caller understands, beside 2xx; others are thrown */
   readonly expected?: readonly number[];
 }
@@ -80,6 +82,7 @@ export class NodeClient {
       agent: false,
       headers: {
         ...(this.#token !== null && { authorization: `Bearer ${this.#token}` }),
+        ...(question.isLenient === true && { prefer: 'handling=lenient' }),
         ...(body !== undefined && {
           'content-type': 'application/json',
           'content-length': Buffer.byteLength(body),

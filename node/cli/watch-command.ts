@@ -1,11 +1,12 @@
 /** `watch`: prints changes of keys as they happen, and resumes after a lost connection. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { eventsOf, type ServerSentEvent } from '../../client/server-sent-events.ts';
+import { exitOnStop } from '../app/signals.ts';
 import type { Call, Command } from './command.ts';
-import { encoded, shown, visible } from './entries.ts';
+import { encoded, shown, visible, warnUnreadable } from './entries.ts';
 import { CUT_OFF } from './node-client.ts';
 import { membersOf } from './raw-json.ts';
-import { CommandError, messageOf, RefusedError } from '../errors.ts';
+import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
 
 export const WATCH_COMMAND: Command = {
   name: 'watch',
@@ -20,7 +21,8 @@ export const WATCH_COMMAND: Command = {
   help:
     'Prints put or delete, a tab and the key. After another tab, put has the value as JSON, and delete has ' +
     '`expired` if the value expired. `snapshot` means that everything is printed again, because some changes were ' +
-    'missed. With --json, each line is the JSON of one event.',
+    'missed. With --json, each line is the JSON of one event. Values that the node cannot read are named on ' +
+    'standard error, and the command then ends with 7.',
   examples: ['aethel watch --prefix orders/', 'aethel watch --all --json | jq .key'],
   run: watch,
 };
@@ -41,7 +43,7 @@ async function watch(call: Call): Promise<undefined> {
     const from = cursor === '' ? '' : `&from=${encodeURIComponent(cursor)}`;
     let reason = 'the stream ended';
     try {
-      const question = { silenceMaxMs: SILENCE_MAX_MS };
+      const question = { silenceMaxMs: SILENCE_MAX_MS, isLenient: true };
       const response = await node().open(`/api/lattice/watch?${(under + from).slice(1)}`, question);
       // The connection has its own idle timeout.
       for await (const event of eventsOf(ReadableStream.from(response), (arrival) => arrival)) {
@@ -49,7 +51,10 @@ async function watch(call: Call): Promise<undefined> {
         if (event.event === 'cut-off' && !isCutOff) warn(CUT_OFF);
         if (event.event === 'contact') warn('the node reaches another member again');
         if (event.event === 'cut-off' || event.event === 'contact') isCutOff = event.event === 'cut-off';
-        else await tell(event, call);
+        else if (event.event === 'unreadable') {
+          warnUnreadable(call, [(JSON.parse(event.data) as { readonly key: string }).key]);
+          exitOnStop(EXIT.no);
+        } else await tell(event, call);
       }
     } catch (error) {
       if (isFirst && error instanceof CommandError) throw error;

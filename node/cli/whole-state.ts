@@ -17,18 +17,23 @@ export interface Listed {
   readonly start?: string;
   /** entries of all pages together; default: all */
   readonly limit?: number;
+  /** gets the keys whose values the node cannot read; default: nobody */
+  readonly onUnreadable?: (keys: readonly string[]) => void;
 }
 
-/** Each page has its entries as the node wrote them, in JSON. */
+/** Each page has its entries, or its keys after `&keys=1`, as the node wrote them, in JSON. */
 export async function* pagesOf(
   node: NodeClient,
-  { filter = '', start = '', limit = Infinity }: Listed = {},
+  { filter = '', start = '', limit = Infinity, onUnreadable }: Listed = {},
 ): AsyncGenerator<readonly string[], void, undefined> {
   let from = start;
   for (let left = limit; left > 0;) {
     const size = Math.min(left, PAGE_ENTRIES);
-    const page = membersOf((await node.ask(`${STATE}?entries=1&limit=${size}${filter}${from}`)).text);
-    const entries = itemsOf(page.get('entries') ?? '[]');
+    const page = membersOf(
+      (await node.ask(`${STATE}?entries=1&limit=${size}${filter}${from}`, { isLenient: true })).text,
+    );
+    onUnreadable?.(JSON.parse(page.get('unreadable') ?? '[]') as string[]);
+    const entries = itemsOf(page.get('entries') ?? page.get('keys') ?? '[]');
     yield entries;
     left -= entries.length;
     const cursor = JSON.parse(page.get('next_cursor') ?? 'null') as string | null;

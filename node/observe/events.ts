@@ -234,6 +234,12 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         tag: 'RECONCILIATION',
         lines: [`${counted(event.tombstones, 'tombstone')} collected`],
       };
+    case 'recovered':
+      return {
+        level: 'warn',
+        tag: 'RECONCILIATION',
+        lines: [`caught up with ${event.peer}, which knew this node before its store lost records`],
+      };
     case 'damaged':
       return {
         level: 'error',

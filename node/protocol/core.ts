@@ -160,8 +160,6 @@ export class Core implements ReadView {
         return this.#spread(this.#filter.admit(input.records, this.#self, 'http').fresh, 'write', null);
       case 'twin':
         return this.#twin.meet(input);
-      case 'healed':
-        return this.#reconciler.setLoss(null);
       case 'force':
         this.#mode.force(input.mode);
         this.#step.emit({ type: 'forced', mode: input.mode });
@@ -170,8 +168,7 @@ export class Core implements ReadView {
   }
 
   #start({ loss }: Of<'start'>): void {
-    this.#reconciler.setLoss(loss);
-    this.#initialSync.start();
+    this.#initialSync.start(loss);
     this.#mode.start();
     this.#announced.root = this.#replica.root();
     this.#contact.cadence.start();
@@ -439,7 +436,7 @@ export class Core implements ReadView {
   }
 
   get isHealing(): boolean {
-    return this.#reconciler.isHealing;
+    return this.#initialSync.isHealing;
   }
 
   mode(): ModeReport {
@@ -471,15 +468,12 @@ export class Core implements ReadView {
     return [...this.#contact.members.known()].flatMap(({ id, counts }) => (counts ? id : []));
   }
 
-  get damagedValues(): number {
-    return this.#repair.lostCount;
+  get damagedValues(): ReadView['damagedValues'] {
+    return this.#repair.damaged;
   }
 
-  /** Lost records count as seen until they are recovered. */
   metadata(): CurrentMetadata {
     const vector = this.#replica.vector.clone();
-    const { lost } = this.#reconciler;
-    if (lost !== null) vector.join(lost);
     return { ...this.#replica.remembered(vector), ...this.#contact.members.kept() };
   }
 

@@ -12,9 +12,9 @@ import type { MemberVerdict } from './members/certificate.ts';
 import type { ShutdownNotice } from './members/shutdown.ts';
 import type { Before } from './state/pending-changes.ts';
 import type { LogEntry } from './state/log/log-page.ts';
-import type { Loss } from './state/loss.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { VersionVector } from './state/version-vector.ts';
+import type { Loss } from './sync/initial-sync.ts';
 import type {
   Mismatch,
   Precondition,
@@ -50,7 +50,7 @@ export interface Beacon {
   readonly isWatching: boolean;
   /** the sender is resting: its heartbeats are further apart */
   readonly isResting: boolean;
-  /** the sender's store lost records and has not recovered them, so it cannot vouch for any state. Default false */
+  /** the sender's store lost records and has not caught up since. Default false */
   readonly isHealing?: boolean;
   /** the sender has not caught up since its start. Default false */
   readonly isCatchingUp?: boolean;
@@ -151,8 +151,6 @@ export interface WriteRequest {
 export type Input =
   /** always the first input; `loss`: what the store lost, null: nothing */
   | { readonly type: 'start'; readonly loss: Loss | null }
-  /** the lost records are recovered, and the store has cleared its note of the loss */
-  | { readonly type: 'healed' }
   | { readonly type: 'timer'; readonly timer: TimerName }
   | { readonly type: 'lung'; readonly lung: LungName; readonly state: 'up' | 'down'; readonly reason: string }
   | {

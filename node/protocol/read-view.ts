@@ -10,7 +10,6 @@ import type { LinkHealth } from './contact/detector.ts';
 import type { CurrentMetadata } from './state/metadata.ts';
 import type { Replica } from './state/replica.ts';
 import type { Usage } from './state/write.ts';
-import type { VersionVector } from './state/version-vector.ts';
 import type { InitialSyncState } from './sync/initial-sync.ts';
 
 /** What callers may ask the core between two steps. Changes go through `step` only. */
@@ -39,8 +38,8 @@ export interface ReadView {
   awaitedByTombstones(): readonly NodeId[];
   /** The other members that count for `w=`. */
   counting(): readonly NodeId[];
-  /** Large values that the store has lost, and no member has returned yet. */
-  readonly damagedValues: number;
+  /** Large values that cannot be read: `lost` ones are asked from members, `unreachable` ones lie behind a bad page. */
+  readonly damagedValues: { readonly lost: number; readonly unreachable: number };
   /** Why this node has stopped accepting writes; null: it accepts them. */
   readonly retirement: string | null;
   /** The store lost records that have not come back. */
@@ -64,6 +63,7 @@ export type StateView = Pick<
   | 'record'
   | 'recordCount'
   | 'recordsOf'
+  | 'rootWithout'
   | 'root'
   | 'siblingCount'
   | 'size'
@@ -101,8 +101,6 @@ export interface PeerReport {
   readonly id: NodeId;
   /** its store lost records, as it last said; null before it said anything */
   readonly isHealing: boolean | null;
-  /** its last reported version vector; null before the first */
-  readonly seen: VersionVector | null;
   readonly root: Digest | null;
   /** it has all that is stored here up to this serial, and we have all that it had by then (sync/stability.ts) */
   readonly stableSerial: number;

@@ -74,12 +74,11 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
   );
   const refusals = new Refusals(aheadMaxMs);
   const twin = new DuplicateIdGuard(step, self);
-  const mayWrite = (): boolean => twin.retirement === null && clock.report().isSane;
+  const mayWrite = (): boolean => twin.retirement === null && clock.report().isSane && !initialSync.isHealing;
   const siblingLimiter = new SiblingLimiter({ step, replica, rng, mayWrite });
   const filter: RecordFilter = new RecordFilter(step, replica, refusals, siblingLimiter, {
     isMet: (id) => contact.knows(id) || members.counts(id),
     lacksTombstone: (id) => reconciler.compareSoon(id),
-    isHealing: () => reconciler.isHealing,
   });
   const current = new CurrentMode(step, options.mode);
   const mode = (): CurrentMode['state'] => current.state;
@@ -115,7 +114,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       replica,
       hasMembers: () => members.size > 0,
       mayJudge: (id) => members.counting === 0 || members.counts(id),
-      isRetired: () => twin.retirement !== null,
+      isRetired: () => twin.retirement !== null || initialSync.isHealing,
     },
     policy,
     aheadMaxMs,
@@ -137,7 +136,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),
       hasOurTime: (id) => clock.isSharedBy(id),
       majorityOf: (count) => needOf('majority', count),
-      mayWrite: () => mayWrite() && !reconciler.isHealing,
+      mayWrite,
     },
     policy,
   );
@@ -167,7 +166,17 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     policy,
   );
   const peers = (): Reconciler['peers'] => reconciler.peers;
-  const initialSync = new InitialSync({ step, replica, members, refusals, isHeard, peers });
+  const { operator } = policy;
+  const initialSync: InitialSync = new InitialSync({
+    step,
+    self,
+    operator,
+    replica,
+    members,
+    refusals,
+    isHeard,
+    peers,
+  });
   const acknowledge = acknowledgerOf(self, modules.sign);
   const gossip: Gossip = new Gossip(
     {
@@ -211,7 +220,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     replica,
     agreedMs: () => clock.agreedMs() ?? (members.counting === 0 ? step.wallMs : null),
     heard: () => [...new Set([...[...contact.ids()].filter(isHeard), ...presumed()])],
-    mayWrite: () => mayWrite() && !reconciler.isHealing && roster.isMember,
+    mayWrite: () => mayWrite() && roster.isMember,
   });
   const scrub = new Scrub({ step, records: replica.large, bodies }, policy);
   const repair = new Repair({ step, bodies, scrub, exchanges, reach, ids: () => contact.ids() });

@@ -4,13 +4,12 @@
  * has. A healing node answers neither reads nor writes. A node that is catching up answers nothing that depends on
  * having all records.
  */
-import { NodeCatchingUpError, NodeStoppingError } from '../errors.ts';
+import { NodeCatchingUpError, NodeHealingError, NodeStoppingError } from '../errors.ts';
 import type { ChangeLog } from './change-log.ts';
 import { writeBackup } from './backup.ts';
 import type { DiskReserve } from './disk-reserve.ts';
 import type { Driver } from './driver.ts';
 import { assertWhole } from './entry.ts';
-import type { StoreRepair } from './store-repair.ts';
 import type { Leaving } from './leaving.ts';
 import { Listing } from './listing.ts';
 import { Reads } from './reads.ts';
@@ -40,6 +39,7 @@ import type { LinkHealth } from '../protocol/contact/detector.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
 import { polledVector } from '../protocol/sync/gossip-progress.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
+import { isWhole } from '../protocol/state/memory/bodies.ts';
 import { proofDocument, signRoot, type ProofDocument } from '../protocol/state/proof/proof-document.ts';
 
 /** What the runtime does not know itself; read for each status. */
@@ -66,7 +66,6 @@ export interface ApiModules {
   readonly identity: Identity;
   readonly surroundings: Surroundings;
   readonly reserve: DiskReserve;
-  readonly storeRepair: StoreRepair;
   readonly leaving: Leaving;
   readonly changes: ChangeLog;
   readonly storage: { commitLog(): CommitLog | null };
@@ -75,6 +74,8 @@ export interface ApiModules {
 
 /** A request waits this long for a catch-up: until a restarted node knows that it is alone, but below clients' 2 s. */
 const CATCH_UP_WAIT = { limitMs: 1_700, everyMs: 50 };
+
+const HEALING = 'the store lost records; waiting for a member that knew this node (see `aethel doctor`)';
 
 /** The `LatticeApi` of a running node. That interface documents each call. */
 export class Api implements LatticeApi {
@@ -94,9 +95,9 @@ export class Api implements LatticeApi {
     acks: AckDemand | null,
     deadlineMs?: number,
   ): Promise<WriteAnswer> {
-    const { core, storeRepair, driver, surroundings, leaving, reserve } = this.#modules;
+    const { core, driver, surroundings, leaving, reserve } = this.#modules;
     const refusal =
-      storeRepair.refusal() ??
+      this.#damageUnder(entries) ??
       surroundings.storeFailure() ??
       (leaving.isUnderWay ? new NodeStoppingError({ mayBeWritten: false }) : null);
     if (refusal !== null) return Promise.reject(refusal);
@@ -120,13 +121,28 @@ export class Api implements LatticeApi {
   }
 
   async caughtUp(need: Need): Promise<void> {
-    const { storeRepair, clock } = this.#modules;
-    storeRepair.assertOver();
+    const { clock } = this.#modules;
+    this.#assertSound();
     const deadline = clock.monotonicMs() + CATCH_UP_WAIT.limitMs;
     while (!this.#knows(need)) {
       if (clock.monotonicMs() >= deadline) throw new NodeCatchingUpError();
       await new Promise<void>((resolve) => clock.after(CATCH_UP_WAIT.everyMs, resolve));
     }
+  }
+
+  #assertSound(): void {
+    if (this.#modules.core.isHealing) throw new NodeHealingError(HEALING);
+  }
+
+  /** LMDB cannot remove a value behind a damaged page. That flush would fail, and all later ones with it. */
+  #damageUnder(entries: readonly WriteEntry[]): NodeHealingError | null {
+    const { isHealing, damagedValues, state } = this.#modules.core;
+    if (isHealing) return new NodeHealingError(HEALING);
+    if (damagedValues.unreachable === 0 || entries.every(({ key }) => state.live(key).every(isWhole)))
+      return null;
+    return new NodeHealingError(
+      'the old value is damaged in the store, and cannot be replaced (see `aethel doctor`)',
+    );
   }
 
   #knows(need: Need): boolean {
@@ -148,7 +164,7 @@ export class Api implements LatticeApi {
     key: string,
     options?: { readonly isForProof: boolean },
   ): ReadEntry | null | Promise<ReadEntry | null> {
-    this.#modules.storeRepair.assertOver();
+    this.#assertSound();
     const isKnown = this.#knows('absence') || this.#modules.core.state.hasValue(key);
     if (!isKnown) return this.caughtUp('absence').then(() => this.read(key, options));
     return this.#reads.read(key, options?.isForProof);
@@ -179,8 +195,8 @@ export class Api implements LatticeApi {
   }
 
   async proof(key: string): Promise<ProofDocument> {
-    const { driver, core, identity, storeRepair } = this.#modules;
-    storeRepair.assertOver();
+    const { driver, core, identity } = this.#modules;
+    this.#assertSound();
     core.state.live(key).forEach(assertWhole);
     const document = proofDocument(
       core.state,
@@ -203,21 +219,31 @@ export class Api implements LatticeApi {
     return (await driver.settled()) ? seen : { ...driver.durableState, log: null };
   }
 
-  async entries(listed: Listed, limit: number, bytesMax: number): ReturnType<LatticeApi['entries']> {
-    this.#modules.storeRepair.assertOver();
-    return this.#listing.entries(listed, { limit, bytesMax });
+  async entries(
+    listed: Listed,
+    limit: number,
+    bytesMax: number,
+    isLenient = false,
+  ): ReturnType<LatticeApi['entries']> {
+    this.#assertSound();
+    return this.#listing.entries(listed, { limit, bytesMax, isLenient });
   }
 
   async keys(listed: Listed, limit: number): Promise<KeyPage> {
-    this.#modules.storeRepair.assertOver();
+    this.#assertSound();
     return this.#listing.keys(listed, limit);
   }
 
-  watch(prefix: string, cursor: string | null, wake: () => void): Watcher {
-    this.#modules.storeRepair.assertOver();
+  watch(prefix: string, cursor: string | null, wake: () => void, isLenient = false): Watcher {
+    this.#assertSound();
     // A watcher sees only what is durable, so deferred records are flushed now.
     this.#modules.driver.hurry();
-    return new Watcher({ changes: this.#modules.changes, listing: this.#listing }, prefix, cursor, wake);
+    return new Watcher(
+      { changes: this.#modules.changes, listing: this.#listing, isLenient },
+      prefix,
+      cursor,
+      wake,
+    );
   }
 
   status(): NodeStatus {
@@ -267,8 +293,8 @@ export class Api implements LatticeApi {
   }
 
   async judge(verdict: MemberVerdict): ReturnType<LatticeApi['judge']> {
-    const { driver, identity, surroundings, storeRepair } = this.#modules;
-    storeRepair.assertOver();
+    const { driver, identity, surroundings } = this.#modules;
+    this.#assertSound();
     if (surroundings.operator !== null)
       return { ok: false, reason: 'Only the key in AETHEL_OPERATOR_KEY admits and revokes members here.' };
     if (verdict.about.includes(identity.id))
@@ -277,13 +303,14 @@ export class Api implements LatticeApi {
     return outcome.ok ? { ok: true } : { ok: false, reason: 'This node cannot write now; see /ready.' };
   }
 
-  leave(): Promise<string | null> {
+  async leave(): Promise<string | null> {
+    if (this.#modules.core.isHealing) return 'Its store lost records, so it has nothing to hand over.';
     return this.#modules.leaving.leave();
   }
 
   backup(held: Held): AsyncGenerator<Uint8Array, void, undefined> {
-    const { driver, core, identity, storeRepair, clock } = this.#modules;
-    storeRepair.assertOver();
+    const { driver, core, identity, clock } = this.#modules;
+    this.#assertSound();
     return writeBackup({ driver, state: core.state, identity, clock }, held);
   }
 

@@ -3,12 +3,14 @@
  * change meanwhile are sent again. The last few of them are sent in one step together with the signed root, so the file
  * has exactly the state of that moment.
  *
+ * A value that the store cannot read is left out. The file names its key, and the signed root lacks its record.
+ *
  * Pages are small and far apart: while clients write, a backup takes a twentieth of the main thread.
  */
-import { NodeHealingError } from '../errors.ts';
 import type { Clock, Identity } from '../ports.ts';
 import { BackupWriter, type Held } from '../protocol/backup/format.ts';
 import type { StateView } from '../protocol/read-view.ts';
+import { hasValue } from '../protocol/state/key-view.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
 import { pathOf } from '../protocol/state/merkle.ts';
 import type { Dot, SignedRecord } from '../protocol/state/record.ts';
@@ -46,6 +48,9 @@ export const BACKUP_OPTIONS = {
   /** Pages that may wait for a flush, about 8 MB. A guess; with too few, a backup cannot overtake batch writers. */
   heldPages: 64,
 };
+
+/** Even the longest keys then stay below the size limit of a part. */
+const OMITTED_PER_PART = 1_000;
 
 /**
  * Returning early, as `break` does in a loop over it, ends the backup.
@@ -88,6 +93,11 @@ async function* pagesOf(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   const writer = new BackupWriter();
   const changed = new Set<string>();
+  const damaged = new Set<string>();
+  const isReadable = (record: SignedRecord): boolean => {
+    if (!isWhole(record)) damaged.add(record.key);
+    return isWhole(record);
+  };
   let changes = 0;
   let changesBefore = 0;
   const unsubscribe = driver.onChange((keys) => {
@@ -102,7 +112,7 @@ async function* pagesOf(
       fewest = Math.min(fewest, changed.size);
       if (changed.size > options.waitingKeys || stalled > options.stalledPages)
         throw new Error('the reader of the backup is slower than the writers');
-      yield tellAnew(writer, state, changed, options.pageBytes);
+      yield tellAnew(writer, state, changed, options.pageBytes, isReadable);
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
   }
@@ -115,7 +125,7 @@ async function* pagesOf(
       const startedAt = performance.now();
       const page = pageAfter(state, state.liveDots(seen, after), options.pageBytes);
       after = page.next;
-      const bytes = tellPage(writer, page.records, held);
+      const bytes = tellPage(writer, page.records.filter(isReadable), held);
       const workedMs = performance.now() - startedAt;
       yield bytes;
       const factor = changes > changesBefore ? options.pauseBusy : options.pauseQuiet;
@@ -126,8 +136,17 @@ async function* pagesOf(
     } while (after !== null);
     yield* tellChanged(options.lastKeys);
     const parts: Uint8Array[] = [];
-    while (changed.size > 0) parts.push(tellAnew(writer, state, changed, options.pageBytes));
-    const { size, root, log } = { size: state.size(), root: state.root(), log: state.log.end };
+    // A member may have returned some of them meanwhile.
+    for (const key of damaged) changed.add(key);
+    while (changed.size > 0) parts.push(tellAnew(writer, state, changed, options.pageBytes, isReadable));
+    const lost = [...damaged].flatMap((key) => state.live(key).filter((record) => !isWhole(record)));
+    const omitted = [...new Set(lost.map(({ key }) => key))];
+    for (let at = 0; at < omitted.length; at += OMITTED_PER_PART)
+      parts.push(writer.omitted(omitted.slice(at, at + OMITTED_PER_PART)));
+    const emptied = omitted.filter(
+      (key) => state.hasValue(key) && !hasValue(state.live(key).filter(isWhole)),
+    );
+    const [size, root, log] = [state.size() - emptied.length, state.rootWithout(lost), state.log.end];
     const note = writeStateNote({ size, root, timestamp: driver.now().wallMs, log }, identity);
     parts.push(writer.end(note));
     yield Buffer.concat(parts);
@@ -146,7 +165,7 @@ function pageAfter(
   let bytes = 0;
   for (const dot of dots) {
     for (const record of state.recordsOf(dot)) {
-      records.push(whole(record));
+      records.push(record);
       bytes += record.bytes.length;
     }
     if (bytes >= pageBytes) return { records, next: dot };
@@ -167,6 +186,7 @@ function tellAnew(
   state: StateView,
   changed: Set<string>,
   pageBytes: number,
+  isReadable: (record: SignedRecord) => boolean,
 ): Uint8Array {
   const paths: string[] = [];
   const records: SignedRecord[] = [];
@@ -174,8 +194,8 @@ function tellAnew(
   for (const key of changed) {
     changed.delete(key);
     paths.push(pathOf(key));
-    for (const record of state.live(key)) {
-      records.push(whole(record));
+    for (const record of state.live(key).filter(isReadable)) {
+      records.push(record);
       bytes += record.bytes.length;
     }
     if (bytes >= pageBytes) break;
@@ -183,11 +203,6 @@ function tellAnew(
   // Records of one commit share its signature if they are adjacent.
   records.sort((a, b) => compare(a.dot.author, b.dot.author) || a.dot.sequence - b.dot.sequence);
   return Buffer.concat([writer.anew(paths), writer.records(records)]);
-}
-
-function whole(record: SignedRecord): SignedRecord {
-  if (isWhole(record)) return record;
-  throw new NodeHealingError('a value is damaged in the store; waiting for a member that has it');
 }
 
 function compare(a: string, b: string): number {

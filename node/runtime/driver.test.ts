@@ -453,7 +453,7 @@ describe('the driver', () => {
     for (let n = 1; n <= 60; n += 1) {
       await driver.write([{ key: 'k', value: `${n}` }], null);
       const stored = decodeMetadata(storage.load().meta?.metadata ?? new Uint8Array());
-      expect([stored.vector.count, stored.members.length, stored.hasGap]).toEqual([n, 40, false]);
+      expect([stored.vector.count, stored.members.length]).toEqual([n, 40]);
       expect(Buffer.from(stored.head)).toEqual(Buffer.from(core.metadata().head));
     }
     expect(wholes).toBeLessThan(5);

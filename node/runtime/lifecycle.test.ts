@@ -10,7 +10,6 @@ it('keeps the driver and its heartbeats running until the clients have left', as
     server: { awaitDrained: () => lull.promise, close: does('close port') },
     storage: { close: does('close store') },
     http: { stop: nothing },
-    storeRepair: { stop: nothing },
     lookups: [],
     watches: [],
     logger: { info: nothing },

@@ -6,9 +6,9 @@
 import { messageOf } from '../errors.ts';
 import type { Logger, Lung, Storage } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
+import type { Loss } from '../protocol/sync/initial-sync.ts';
 import type { Discovery } from './discovery.ts';
 import type { Driver } from './driver.ts';
-import type { StoreRepair } from './store-repair.ts';
 import type { Intake } from './intake.ts';
 
 /** Longest wait until the others have heard that this node stops, ms. Usually a few ms. */
@@ -29,7 +29,7 @@ export interface LifecycleModules {
   /** null where P2P is disabled */
   readonly p2p: Lung | null;
   readonly lookups: readonly { readonly stop: () => void }[];
-  readonly storeRepair: StoreRepair;
+  readonly loss: Loss | null;
   /** members that would answer now, this node included */
   readonly reachable: () => number;
   /** poll the state directory, the files with secrets, the members' addresses and the node's conditions */
@@ -70,10 +70,9 @@ export class Lifecycle {
 
   /** Resolves when both lungs have started or failed. */
   async start(): Promise<void> {
-    const { driver, intake, server, http, p2p, discovery, storeRepair, watches } = this.#modules;
+    const { driver, intake, server, http, p2p, discovery, loss, watches } = this.#modules;
     const { peerId, httpPeers, discoveryName } = this.#options;
-    driver.dispatch({ type: 'start', loss: storeRepair.loss });
-    storeRepair.start();
+    driver.dispatch({ type: 'start', loss });
     for (const watch of watches) watch.start();
     this.#say('STARTUP', `HTTP serving on port ${server.serve()}`);
     this.#say('STARTUP', `peer_id: ${peerId}`);
@@ -85,7 +84,6 @@ export class Lifecycle {
     if (discoveryName !== null) this.#say('STARTUP', `Discovering members by DNS name ${discoveryName}`);
     if (p2p === null) this.#say('STARTUP', 'P2P disabled by configuration');
     else await this.#startP2p(p2p);
-    if (storeRepair.reason !== null) this.#say('STARTUP', `Healing: ${storeRepair.reason}`);
     const carries = p2p !== null && this.#p2pError === null ? 'Hybrid' : 'HTTP';
     this.#say('STARTUP', `LATTICE READY - ${carries} Sync Active`);
   }
@@ -105,11 +103,10 @@ export class Lifecycle {
   }
 
   async #stop(): Promise<void> {
-    const { driver, server, http, p2p, lookups, discovery, storeRepair, storage, watches } = this.#modules;
+    const { driver, server, http, p2p, lookups, discovery, storage, watches } = this.#modules;
     this.#say('STARTUP', 'Stopping');
     discovery?.stop();
     for (const each of lookups) each.stop();
-    storeRepair.stop();
     for (const watch of watches) watch.stop();
     const endsAt = performance.now() + this.#options.drainMs;
     // In this order, because telling the members is the last write.
@@ -127,9 +124,9 @@ export class Lifecycle {
    * stopping too. A node that reaches nobody skips this.
    */
   async #rest(): Promise<void> {
-    const { driver, storeRepair, logger, reachable } = this.#modules;
+    const { driver, logger, reachable } = this.#modules;
     const need = reachable();
-    if (storeRepair.reason !== null || need < 2) return;
+    if (need < 2) return;
     try {
       const answer = await driver.announceShutdown('rests', { need, timeoutMs: REST_TOLD_MS });
       logger.debug('said that this node stops', { tag: 'STARTUP', heard: answer.ok });

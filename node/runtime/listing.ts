@@ -55,11 +55,11 @@ export class Listing {
    */
   durableEntriesOrLater(listed: Listed, limits: PageLimits, retry: () => void): Page | null {
     try {
-      return this.durableEntries(listed, limits);
+      return this.durableEntries(listed, { ...limits, isLenient: false });
     } catch (error) {
       if (!(error instanceof NodeHealingError)) throw error;
       const settled = this.#modules.driver.settled();
-      if (typeof settled === 'boolean') throw error;
+      if (typeof settled === 'boolean') return this.durableEntries(listed, limits);
       void settled.then(retry);
       return null;
     }

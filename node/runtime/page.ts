@@ -2,10 +2,13 @@
  * One page of a listing, in the order of the keys' UTF-8 bytes. Values are read one by one, so that a page never takes
  * more memory than it may show.
  */
+import { NodeHealingError } from '../errors.ts';
 import type { KeyPage, ReadEntry } from '../ports.ts';
 
 export interface Page {
   readonly entries: readonly ReadEntry[];
+  /** keys of this page whose values the store cannot read; only with `isLenient` */
+  readonly unreadable?: readonly string[];
   /** the last key of the page when more keys follow, else null */
   readonly next: string | null;
 }
@@ -14,26 +17,41 @@ export interface PageLimits {
   readonly limit: number;
   /** of keys and values, siblings included; the first entry may be larger */
   readonly bytesMax: number;
+  /** a damaged value is named, and does not fail the page */
+  readonly isLenient?: boolean;
 }
 
 /** @param entryOf returns null when the key has no value */
 export function pageOf(
   keys: Iterable<string>,
-  { limit, bytesMax }: PageLimits,
+  { limit, bytesMax, isLenient = false }: PageLimits,
   entryOf: (key: string) => ReadEntry | null,
 ): Page {
   const entries: ReadEntry[] = [];
+  const unreadable: string[] = [];
+  const endingAt = (next: string | null): Page => ({
+    entries,
+    next,
+    ...(unreadable.length > 0 && { unreadable }),
+  });
   let bytes = 0;
+  let last: string | null = null;
   for (const key of keys) {
-    const entry = entryOf(key);
-    if (entry === null || entry.value === null) continue;
-    bytes += bytesOf(entry);
-    const last = entries.at(-1);
-    if (last !== undefined && (entries.length >= limit || bytes > bytesMax))
-      return { entries, next: last.key };
-    entries.push(entry);
+    let entry: ReadEntry | null | undefined;
+    try {
+      entry = entryOf(key);
+    } catch (error) {
+      if (!isLenient || !(error instanceof NodeHealingError)) throw error;
+    }
+    if (entry === null || entry?.value === null) continue;
+    bytes += entry === undefined ? Buffer.byteLength(key) : bytesOf(entry);
+    if (last !== null && (entries.length + unreadable.length >= limit || bytes > bytesMax))
+      return endingAt(last);
+    if (entry === undefined) unreadable.push(key);
+    else entries.push(entry);
+    last = key;
   }
-  return { entries, next: null };
+  return endingAt(null);
 }
 
 /** The first `limit` keys that have a value. */

@@ -2,23 +2,13 @@
  * Loads the store into a new core. Signatures are not checked again: records were verified before they were stored, and
  * checksums protect their bytes.
  *
- * If records are lost, the stored version vector is ignored, because it would tell members that nothing is missing. If
- * there is also no member to heal from, the start fails.
- *
  * Loading many records takes seconds. The event loop continues meanwhile.
  */
-import { NodeDamagedError } from '../errors.ts';
-import { ACCEPT_LOSS_FILE, type Clock, type Storage, type StoreFault, type StoreMeta } from '../ports.ts';
+import type { Clock, Storage, StoreFault } from '../ports.ts';
 import type { Core } from '../protocol/core.ts';
 import type { CooperativeTask } from '../protocol/cooperative-task.ts';
-import { canonicalOf, isCollected } from '../protocol/state/kept-record.ts';
-import { decodeMetadata, membersOnly } from '../protocol/state/metadata.ts';
-import { dotHint, Loss } from '../protocol/state/loss.ts';
-import type { Dot } from '../protocol/state/record.ts';
+import { canonicalOf } from '../protocol/state/kept-record.ts';
 import { keyHint } from '../protocol/state/record-key.ts';
-
-/** Faults named in an error. Further ones are counted. */
-const FAULTS_TOLD_MAX = 20;
 
 /**
  * Loading pauses for the event loop at this interval, in ms, so that requests are answered meanwhile. V8 needs the
@@ -37,59 +27,15 @@ export interface RestoreModules {
   readonly turn: () => Promise<void>;
 }
 
-/** A core with the stored records, and what the store has lost. */
-export interface Restored {
-  readonly core: Core;
-  readonly faults: readonly StoreFault[];
-  /** null: nothing was lost */
-  readonly loss: Loss | null;
-  /** the store's meta, without a version vector that is not to be trusted */
-  readonly trustedMeta: StoreMeta | null;
-}
-
-/** Rejects with NodeDamagedError, or with an error of the store's `load`. */
+/** A core with the sound records of the store, and the faults that kept others out. Rejects as the store's `load`. */
 export async function restore(
   modules: RestoreModules,
-  options: { readonly stateDir: string; readonly isAlone: boolean },
-): Promise<Restored> {
-  const { storage, newCore } = modules;
+): Promise<{ readonly core: Core; readonly faults: readonly StoreFault[] }> {
   const faults: StoreFault[] = [];
-  const { meta, records } = storage.load((fault) => faults.push(fault));
-  const core = newCore();
+  const { meta, records } = modules.storage.load((fault) => faults.push(fault));
+  const core = modules.newCore();
   await runInPieces(core.loading(meta, records, modules.clock.wallMs()), modules);
-  if (faults.length === 0) return { core, faults, loss: null, trustedMeta: meta };
-  if (options.isAlone) throw new NodeDamagedError(describeDamage(options.stateDir, faults));
-  const again = storage.load(() => undefined);
-  const withoutVector = newCore();
-  const vital = again.meta && {
-    ...again.meta,
-    metadata: again.meta.metadata && membersOnly(again.meta.metadata),
-  };
-  await runInPieces(withoutVector.loading(vital, again.records, modules.clock.wallMs()), modules);
-  const stored = again.meta?.metadata ? decodeMetadata(again.meta.metadata) : null;
-  const seen = stored === null || stored.hasGap ? null : stored.vector;
-  // Collected tombstones are kept only as evidence, and members have them too.
-  const lost = faults.filter(({ bytes }) => bytes === null || !isCollected(canonicalOf(bytes)));
-  const loss = new Loss({ seen, sound: withoutVector.state.vector.clone(), ...extentOf(lost) });
-  return { core: withoutVector, faults, loss, trustedMeta: vital };
-}
-
-function describeDamage(stateDir: string, faults: readonly StoreFault[]): string {
-  const told = faults.slice(0, FAULTS_TOLD_MAX).map(describeLoss);
-  const more = faults.length > told.length ? `; and ${faults.length - told.length} more` : '';
-  return (
-    `the store in ${stateDir} is damaged and there is no member to heal it from: ${told.join('; ')}${more}. ` +
-    'Restore a backup of the directory; or configure members that have the records; ' +
-    `or create an empty file ${ACCEPT_LOSS_FILE} in it to continue without them.`
-  );
-}
-
-function extentOf(faults: readonly StoreFault[]): { records: number | null; dots: readonly Dot[] } {
-  const dots = faults.flatMap(({ bytes }) => (bytes === null ? [] : (dotHint(canonicalOf(bytes)) ?? [])));
-  let records: number | null = 0;
-  for (const fault of faults)
-    records = records === null || fault.records === null ? null : records + fault.records;
-  return { records, dots };
+  return { core, faults };
 }
 
 async function runInPieces(pieces: CooperativeTask<void>, { clock, turn }: RestoreModules): Promise<void> {

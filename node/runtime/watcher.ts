@@ -16,6 +16,8 @@ import { bytesOf, compareBytes } from './page.ts';
 export interface WatcherModules {
   readonly changes: ChangeLog;
   readonly listing: Pick<Listing, 'durableEntriesOrLater'>;
+  /** see `PageLimits` */
+  readonly isLenient?: boolean;
 }
 
 /** Entries of one page of a snapshot. */
@@ -101,15 +103,16 @@ export class Watcher implements Watch {
   /** All changes so far have been sent, so the page shows the state after them. */
   #tellPage(told: Watched[], last: string, bytesMax: number): void {
     const range = inBoth(keysWithPrefix(this.#prefix), keysBehind(last));
-    const limits = { limit: PAGE_ENTRIES, bytesMax };
+    const limits = { limit: PAGE_ENTRIES, bytesMax, isLenient: this.#modules.isLenient ?? false };
     const page = this.#modules.listing.durableEntriesOrLater(range, limits, this.#wake);
     if (page === null) return;
+    for (const key of page.unreadable ?? []) told.push({ type: 'unreadable', key, cursor: this.cursor });
     for (const entry of page.entries) {
       this.#last = entry.key;
       told.push({ type: 'put', entry, cursor: this.cursor });
     }
+    this.#last = page.next;
     if (page.next !== null) return;
-    this.#last = null;
     told.push({ type: 'live', cursor: this.cursor });
   }
 }

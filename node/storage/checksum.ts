@@ -7,7 +7,7 @@
  */
 import { crc32 } from 'node:zlib';
 
-const CHECKSUM_BYTES = 4;
+export const CHECKSUM_BYTES = 4;
 /** Damaged content changes so few bits of its checksum in one case of 100,000. */
 const FLIPPED_BITS_MAX = 4;
 

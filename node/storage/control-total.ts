@@ -35,17 +35,6 @@ export class RunningTotal implements ControlTotal {
   }
 }
 
-/** `from` minus `to`. */
-export function difference(from: ControlTotal, to: ControlTotal): ControlTotal {
-  return { records: from.records - to.records, sum: (from.sum - to.sum + MODULUS) % MODULUS };
-}
-
-/** How many records are missing, damaged ones not counted; null when that is unknown. */
-export function missingBy(claimed: ControlTotal, found: ControlTotal, damaged: number): number | null {
-  const missing = claimed.records - found.records - damaged;
-  return claimed.records < 0 || missing <= 0 ? null : missing;
-}
-
 /**
  * What is wrong with a store that should hold `claimed` and holds `found`, as a sentence; null when nothing is.
  *

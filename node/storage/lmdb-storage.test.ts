@@ -246,7 +246,7 @@ describe('LmdbStorage', () => {
         await storage.write({ put: [{ serial: 9_999, bytes: Buffer.from('new') }], remove: [], meta: META });
         records();
         expect(faults).toEqual([-1, -1]);
-        await storage.clearDamage();
+        await storage.dropDamaged(META);
         expect(records()).toBeGreaterThan(0);
         expect(faults).toHaveLength(2);
         await storage.close();

@@ -23,6 +23,7 @@ import type {
   Storage,
   StoreBatch,
   StoreFault,
+  StoreMeta,
 } from '../ports.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
@@ -41,18 +42,11 @@ import {
 } from './lmdb-environment.ts';
 import { failureOf } from './lmdb-failure.ts';
 import { spaceOf } from './lmdb-space.ts';
-import { LmdbWriter } from './lmdb-writer.ts';
+import { LmdbWriter, type Survey } from './lmdb-writer.ts';
 import { contentOf, storedChecksumOf, checkedContent } from './checksum.ts';
-import { checkStore, hasSetAside } from './store-check.ts';
+import { checkStore, setAsideIn } from './store-check.ts';
 import { StoredLog } from './stored-log.ts';
-import {
-  difference,
-  faultOfTotal,
-  missingBy,
-  RunningTotal,
-  TOTAL_LOST,
-  TOTAL_ZERO,
-} from './control-total.ts';
+import { faultOfTotal, RunningTotal, TOTAL_LOST, TOTAL_ZERO } from './control-total.ts';
 import { STORAGE_OPTIONS } from './options.ts';
 
 /** The version of the store. Any other is refused. */
@@ -85,6 +79,7 @@ export class LmdbStorage implements Storage, BatchWriter {
   #lastFailure: StorageFailedError | null = null;
   /** a load found other records than were written last */
   #mayLackCommits = false;
+  #survey: Survey | undefined;
   #closing: Promise<void> | null = null;
   /** What was wrong with the file and what was done about it before it was opened, as sentences. */
   readonly repairs: readonly string[];
@@ -124,7 +119,7 @@ export class LmdbStorage implements Storage, BatchWriter {
     try {
       const repairs = await check();
       db = openDatabase(path);
-      checkFormat(db, path, isExpected || hasSetAside(path));
+      checkFormat(db, path, isExpected || setAsideIn(path).length > 0);
       const log = new StoredLog(db, logger);
       return new LmdbStorage({ dir: path, db, writer: new LmdbWriter(db, path), log, unlock }, repairs);
     } catch (error) {
@@ -161,14 +156,6 @@ export class LmdbStorage implements Storage, BatchWriter {
     return this.#log.read();
   }
 
-  /**
-   * Ends the log if the store may have lost commits. Otherwise the node could sign a second root for a size. To be
-   * called after `load`, and before the first write or `clearDamage`.
-   */
-  endLogAfterLoss(): void {
-    if (this.#mayLackCommits) this.#log.end();
-  }
-
   /** See `spaceOf`. */
   space(): DiskSpace | null {
     return this.#closing === null ? spaceOf(this.#db, this.file) : null;
@@ -184,8 +171,10 @@ export class LmdbStorage implements Storage, BatchWriter {
     return this.#enqueue({ ...batch, put });
   }
 
-  clearDamage(): Promise<void> {
-    return this.#enqueue(null);
+  dropDamaged(meta: StoreMeta): Promise<void> {
+    // With commits missing from its log, the node could sign a second root for a size.
+    if (this.#mayLackCommits) this.#log.end();
+    return this.#enqueue({ put: [], remove: [], meta }, this.#survey);
   }
 
   close(): Promise<void> {
@@ -199,46 +188,48 @@ export class LmdbStorage implements Storage, BatchWriter {
     // The total and the records share a snapshot: the range begins in the same turn of the event loop and keeps its
     // snapshot to the end.
     const claimed = readHeader(this.#db)?.total ?? TOTAL_ZERO;
-    const bad = new Set<number>();
+    const bad: number[] = [];
     const found = new RunningTotal();
     // mutation point: read-records
     for (const { key: serial, value } of this.#db.getRange({ start: 0 })) {
       const bytes = checkedContent(serial, value);
       if (bytes === null) {
-        bad.add(serial);
+        bad.push(serial);
         const start = Buffer.from(contentOf(value).subarray(0, STORAGE_OPTIONS.faultBytesMax));
-        damaged({ serial, records: 1, detail: 'checksum mismatch', bytes: start });
+        damaged({ serial, isTotal: false, detail: 'checksum mismatch', bytes: start });
       } else {
         found.add(storedChecksumOf(value));
         yield { serial, bytes };
       }
     }
-    this.#writer.loss = { damaged: bad, total: difference(claimed, found) };
-    const fault = faultOfTotal(claimed, found, bad.size);
+    this.#survey = { damaged: bad, total: { records: found.records, sum: found.sum } };
+    const fault = faultOfTotal(claimed, found, bad.length);
     if (fault === null) return;
     this.#mayLackCommits = true;
-    const records = missingBy(claimed, found, bad.size);
-    damaged({ serial: null, records, detail: [fault, ...this.repairs].join('; '), bytes: null });
+    damaged({
+      serial: null,
+      isTotal: claimed.records < 0,
+      detail: [fault, ...this.repairs].join('; '),
+      bytes: null,
+    });
   }
 
   /**
    * When a batch fails, all that were requested before the failure was known fail too, so that no batch is stored whose
    * predecessor was lost. Later requests try the disk again: a failed write leaves nothing behind.
-   *
-   * @param batch null: drop the records that the last load found damaged
    */
-  #enqueue(batch: StoreBatch | null): Promise<void> {
+  #enqueue(batch: StoreBatch, survey?: Survey): Promise<void> {
     if (this.#closing !== null) return Promise.reject(closed());
     const knownFailure = this.#lastFailure;
     const written = this.#tail.then(async () => {
       if (this.#lastFailure !== knownFailure) throw this.#lastFailure;
       try {
-        await this.#writer.write(batch);
+        await this.#writer.write(batch, survey);
       } catch (error) {
         this.#lastFailure = await failureOf(error, this.#dir);
         throw this.#lastFailure;
       }
-      this.#log.add(batch?.commits ?? []);
+      this.#log.add(batch.commits ?? []);
     });
     this.#tail = written.catch(() => undefined);
     return written;

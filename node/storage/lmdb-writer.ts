@@ -25,23 +25,18 @@ import {
 import { withChecksum, storedChecksumOf, originalChecksumOf } from './checksum.ts';
 import { metaAfter, type StoreHeader } from './store-meta.ts';
 import { logChanges } from './stored-log.ts';
-import { difference, TOTAL_ZERO, withoutRecord, withRecord, type ControlTotal } from './control-total.ts';
+import { TOTAL_ZERO, withoutRecord, withRecord, type ControlTotal } from './control-total.ts';
 
-/** What a load found missing. It stays in the control total until `clearDamage`. */
-interface Loss {
-  /** serials that hold damaged bytes */
-  readonly damaged: ReadonlySet<number>;
-  /** the stored control total minus that of the sound records */
+/** What a load found: the serials that hold damaged bytes, and the control total of all others. */
+export interface Survey {
+  readonly damaged: readonly number[];
   readonly total: ControlTotal;
 }
-
-const NO_LOSS: Loss = { damaged: new Set(), total: TOTAL_ZERO };
 
 /** The result of a batch: each serial's last value (null: none), and the store's header after it. */
 interface Plan {
   readonly serials: ReadonlyMap<number, Buffer | null>;
-  readonly header: StoreHeader | null;
-  readonly loss: Loss;
+  readonly header: StoreHeader;
 }
 
 /** Turns batches into durable transactions of LMDB. */
@@ -49,8 +44,6 @@ export class LmdbWriter {
   readonly #db: Database;
   readonly #preallocation: Preallocation;
   readonly #file: OpenFile;
-  /** what the last load missed */
-  loss = NO_LOSS;
   #mustProbe = false;
   /** the store's header; undefined: not read yet */
   #header: StoreHeader | null | undefined = undefined;
@@ -69,20 +62,20 @@ export class LmdbWriter {
   /**
    * All or nothing; one call at a time. Resolves when it is durable.
    *
-   * @param batch null: drop what the last load found damaged
+   * @param survey if given, the batch also drops the damaged records
    * @throws what `failureOf` names
    */
-  async write(batch: StoreBatch | null): Promise<void> {
+  async write(batch: StoreBatch, survey?: Survey): Promise<void> {
     const header = this.#begin();
     const serialMax = this.#serialMax;
-    const plan = this.#plan(batch, header);
-    const meta = plan.header === null ? null : storedHeader(plan.header);
-    const commits = batch?.commits ?? [];
+    const plan = this.#plan(batch, header, survey);
+    const meta = storedHeader(plan.header);
+    const commits = batch.commits ?? [];
     const others = new Map<number, Buffer | null>(logChanges(this.#db, commits));
-    if (meta !== null) others.set(META_KEY, meta);
+    others.set(META_KEY, meta);
     const size = {
       ...sizesOf(plan.serials, serialMax),
-      metaBytes: meta?.length ?? 0,
+      metaBytes: meta.length,
       logEntries: commits.length,
     };
     try {
@@ -96,7 +89,6 @@ export class LmdbWriter {
       throw error;
     }
     this.#header = plan.header;
-    this.loss = plan.loss;
   }
 
   /** @returns the store's header */
@@ -152,30 +144,19 @@ export class LmdbWriter {
     });
   }
 
-  #plan(batch: StoreBatch | null, before: StoreHeader | null): Plan {
-    const serials = new Map<number, Buffer | null>();
-    let { damaged, total: lost } = this.loss;
-    let meta = before?.meta ?? null;
-    let total = before?.total ?? TOTAL_ZERO;
+  #plan(batch: StoreBatch, before: StoreHeader | null, survey?: Survey): Plan {
+    const serials = new Map<number, Buffer | null>(survey?.damaged.map((serial) => [serial, null]));
+    let total = survey?.total ?? before?.total ?? TOTAL_ZERO;
     const set = (serial: number, stored: Buffer | null): void => {
       const replaced = this.#stored(serialKey(serial), serials);
-      // damaged records stay in the control total until the loss is mended
-      if (damaged.has(serial)) damaged = without(damaged, serial);
-      else if (replaced !== null) total = withoutRecord(total, originalChecksumOf(serial, replaced));
+      if (replaced !== null) total = withoutRecord(total, originalChecksumOf(serial, replaced));
       if (stored !== null) total = withRecord(total, storedChecksumOf(stored));
       serials.set(serial, stored);
       this.#serialMax = Math.max(this.#serialMax, serial);
     };
-    if (batch === null) {
-      for (const serial of damaged) set(serial, null);
-      total = difference(total, lost);
-      lost = TOTAL_ZERO;
-    } else {
-      for (const { serial, bytes } of batch.put) set(serial, withChecksum(serial, bytes));
-      for (const serial of batch.remove) set(serial, null);
-      meta = metaAfter(meta, batch.meta);
-    }
-    return { serials, header: meta === null ? null : { meta, total }, loss: { damaged, total: lost } };
+    for (const { serial, bytes } of batch.put) set(serial, withChecksum(serial, bytes));
+    for (const serial of batch.remove) set(serial, null);
+    return { serials, header: { meta: metaAfter(before?.meta ?? null, batch.meta), total } };
   }
 
   #stored(serial: number, planned: ReadonlyMap<number, Buffer | null>): Buffer | null {
@@ -183,12 +164,6 @@ export class LmdbWriter {
     if (value !== undefined) return value;
     return serial > this.#serialMax ? null : (this.#db.get(serial) ?? null);
   }
-}
-
-function without(serials: ReadonlySet<number>, serial: number): ReadonlySet<number> {
-  const left = new Set(serials);
-  left.delete(serial);
-  return left;
 }
 
 function sizesOf(

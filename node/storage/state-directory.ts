@@ -2,8 +2,8 @@
  * What a state directory shows about earlier runs. The file `store.made` is written when the store is created, before
  * its first record. From then on, a missing key or a missing or empty store is a loss, not a first start.
  *
- * A loss that no member can repair needs the operator, who creates the file `accept-loss`. The node then removes that
- * file and records the loss in a file that stays.
+ * The file `store.lost` exists from the moment that a loss is found until a member or the operator ends it. The operator
+ * creates the file `accept-loss` for that. The node then removes that file, and keeps `store.lost` under another name.
  */
 import {
   closeSync,
@@ -20,6 +20,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
+import type { Loss } from '../protocol/sync/initial-sync.ts';
 import { flushDirectory } from '../system/files.ts';
 import { FILE_NAME } from './lmdb-environment.ts';
 
@@ -29,6 +30,7 @@ export const STORE_DIR = 'store';
 export const RESTORE_DRAFT = 'restoring';
 /** The slot of a shared volume that a restore fills. */
 export const RESTORED_SLOT = 'slot-0';
+const LOSS_FILE = 'store.lost';
 const MARK_FILE = 'store.made';
 const MARK_TEXT =
   'This directory has a store. The files identity.key and store/data.mdb belong to it.\n' +
@@ -66,16 +68,42 @@ export function markStore(stateDir: string): void {
   if (!existsSync(file)) writeWhole(stateDir, MARK_FILE, MARK_TEXT);
 }
 
-/** Records the accepted loss and removes `accept-loss`, which counts once. @returns the file with the record */
-export function recordAcceptedLoss(stateDir: string, lost: readonly string[], at: Date): string {
-  const name = `loss-accepted-${at.toISOString().replaceAll(':', '-')}.json`;
-  writeWhole(stateDir, name, `${JSON.stringify({ at: at.toISOString(), lost }, null, 2)}\n`);
-  return join(stateDir, name);
+/** The content of `store.lost`. */
+export interface StoredLoss extends Loss {
+  /** what was found, as sentences */
+  readonly lost: readonly string[];
 }
 
-/** Removes the file `accept-loss`, if it is there. */
-export function removeAcceptance(stateDir: string): void {
+/** @returns null if no loss is open. Of one whose file is damaged too, only an operator can be sure */
+export function readLoss(stateDir: string): StoredLoss | null {
+  const file = join(stateDir, LOSS_FILE);
+  if (!existsSync(file)) return null;
+  try {
+    const { atMs, members, lost } = JSON.parse(readFileSync(file, 'utf8')) as StoredLoss;
+    return { atMs, members: members === null ? null : [...members], lost: [...lost] };
+  } catch {
+    return { atMs: 0, members: [], lost: [`${file} cannot be read`] };
+  }
+}
+
+/** Durable when it returns. */
+export function writeLoss(stateDir: string, loss: StoredLoss): void {
+  writeWhole(stateDir, LOSS_FILE, `${JSON.stringify(loss, null, 2)}\n`);
+}
+
+/** Ends the open loss, if there is one. */
+export function removeLoss(stateDir: string): void {
+  rmSync(join(stateDir, LOSS_FILE), { force: true });
+}
+
+/** Ends the open loss, and removes `accept-loss`, which counts once. @returns the file that records the loss, if any */
+export function acceptLoss(stateDir: string, at: Date): string | null {
+  const record = join(stateDir, `loss-accepted-${at.toISOString().replaceAll(':', '-')}.json`);
+  const isOpen = existsSync(join(stateDir, LOSS_FILE));
+  if (isOpen) renameSync(join(stateDir, LOSS_FILE), record);
   rmSync(join(stateDir, ACCEPT_LOSS_FILE), { force: true });
+  flushDirectory(stateDir);
+  return isOpen ? record : null;
 }
 
 /** The file with the members' addresses. It is replaced atomically, and a slow disk does not block the node. */

@@ -8,7 +8,6 @@ import { closeSync, existsSync, openSync, readdirSync, readSync, renameSync, sta
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { StorageCorruptError, StorageFailedError } from '../errors.ts';
-import { ACCEPT_LOSS_FILE } from '../ports.ts';
 import { flushDirectory } from '../system/files.ts';
 import { FILE_NAME } from './lmdb-environment.ts';
 
@@ -36,7 +35,15 @@ const READ_ALL = `
   }`;
 
 /** Where the fields of a meta page are, little-endian. @see mdb.c, MDB_meta */
-const META = { magicAt: 24, pageBytesAt: 48, transactionAt: 152, bytes: 160, magic: 0xbeef_c0de } as const;
+export const META = {
+  magicAt: 24,
+  pageBytesAt: 48,
+  entriesAt: 128,
+  rootAt: 136,
+  transactionAt: 152,
+  bytes: 160,
+  magic: 0xbeef_c0de,
+} as const;
 
 /** What may be done about a store. */
 export interface CheckOptions {
@@ -56,15 +63,10 @@ export async function checkStore(dir: string, options: CheckOptions): Promise<re
   const file = join(dir, FILE_NAME);
   const hasContent = existsSync(file) && statSync(file).size > 0;
   const absence = `the file is ${existsSync(file) ? 'empty' : 'missing'}: this directory had a store`;
-  const isLost = options.isExpected || hasSetAside(dir);
+  const isLost = options.isExpected || setAsideIn(dir).length > 0;
   const fault = hasContent ? (faultOfMetaPages(file) ?? (await faultOfPages(dir))) : isLost ? absence : null;
   if (fault === null) return [];
-  if (!options.maySetAside) {
-    const advice =
-      'Restore a backup of the state directory; or configure members, and the node heals from them; ' +
-      `or create an empty file ${ACCEPT_LOSS_FILE} in the state directory to start without its records.`;
-    throw new StorageCorruptError({ serial: null, detail: `${file}: ${fault}. ${advice}` });
-  }
+  if (!options.maySetAside) throw new StorageCorruptError({ serial: null, detail: `${file}: ${fault}` });
   if (!hasContent) return [fault];
   const aside = join(dir, DAMAGED_PREFIX + new Date().toISOString().replaceAll(':', '-'));
   renameSync(file, aside);
@@ -72,9 +74,10 @@ export async function checkStore(dir: string, options: CheckOptions): Promise<re
   return [fault, `the damaged file is now ${aside}`];
 }
 
-/** Whether a file was ever set aside here. Then a new store is a loss, also after a crash in between. */
-export function hasSetAside(dir: string): boolean {
-  return existsSync(dir) && readdirSync(dir).some((name) => name.startsWith(DAMAGED_PREFIX));
+/** The paths of the files that were set aside here. With one, a new store is a loss, also after a crash in between. */
+export function setAsideIn(dir: string): readonly string[] {
+  const names = existsSync(dir) ? readdirSync(dir) : [];
+  return names.filter((name) => name.startsWith(DAMAGED_PREFIX)).map((name) => join(dir, name));
 }
 
 /**

@@ -88,7 +88,7 @@ describe('the stored log of commits', () => {
     await db.close();
     const again = await LmdbStorage.open(dir);
     expect([...again.load(() => undefined).records]).toHaveLength(99);
-    again.endLogAfterLoss();
+    await again.dropDamaged(batch([]).meta);
     expect(again.commitLog()).toBeNull();
     const later = testEntries(100, 250);
     await again.write(batch(later));

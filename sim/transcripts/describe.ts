@@ -36,7 +36,6 @@ export function describeInput(input: Input, nameOf: NameOf): string | null {
     case 'asking':
     case 'certified':
     case 'twin':
-    case 'healed':
     case 'force':
       return null;
   }
@@ -69,6 +68,8 @@ export function describeEvent(event: LatticeEvent, nameOf: NameOf): string | nul
       return `${event.counts ? 'counts' : 'no longer counts'} ${nameOf(event.peer)}: ${event.members} members`;
     case 'collected':
       return `collects ${count(event.tombstones, 'tombstone')}`;
+    case 'recovered':
+      return `has recovered from ${nameOf(event.peer)}`;
     case 'damaged':
       return `finds ${count(event.values, 'damaged value')} in its store`;
     case 'disputed':

@@ -226,23 +226,12 @@ export function describeStorage(name: string, makeWorld: () => Promise<StorageWo
         expect(faults[1]?.detail).toMatch(/expected 4 records, found 3/);
       });
 
-      it('reports them at every start until they are mended, whatever is written', async () => {
+      it('reports them at every start, until they are dropped', async () => {
         survey(storage);
-        await storage.write(batch(2, { 8: 'new' }, [4]));
         await reopen();
         expect(survey(storage).faults.map(({ serial }) => serial)).toEqual([5, null]);
-        await storage.write(batch(3, { 5: 'another one in its place' }));
-        await reopen();
-        expect(survey(storage).faults.map(({ serial }) => serial)).toEqual([null]);
-      });
-
-      it('reports nothing more once they are mended, together with what is written meanwhile', async () => {
-        survey(storage);
-        await Promise.all([
-          storage.write(batch(2, { 8: 'new' })),
-          storage.clearDamage(),
-          storage.write(batch(3, { 9: 'newer' }, [6])),
-        ]);
+        await storage.dropDamaged(batch(2, {}).meta);
+        await storage.write(batch(3, { 8: 'new', 9: 'newer' }, [6]));
         await reopen();
         expect(survey(storage)).toEqual({
           faults: [],

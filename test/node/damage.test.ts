@@ -44,7 +44,7 @@ describe.each(volume(DAMAGES.slice(0, 1), DAMAGES))('a store: %s', (_what, damag
     }
     const said = node.output.slice(from);
     expect(said.match(named)).toHaveLength(2);
-    expect(said).toContain('Restore a backup');
+    expect(said).toContain('aethel salvage');
     expect(said).not.toContain('HTTP serving');
   }, 60_000);
 

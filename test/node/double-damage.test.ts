@@ -54,11 +54,12 @@ it('two nodes that lost the same value stay unready and name it, over restarts, 
 }, 120_000);
 
 itInFull(
-  'two nodes that lost different values heal each other without the third',
+  'two nodes that lost different values have both once the operator accepts the loss at one',
   async () => {
     const [a, b] = await cluster();
     damage(a, 3);
     damage(b, 11);
+    writeFileSync(join(a.stateDir, 'accept-loss'), '');
     for (const each of [a, b]) each.node.start(each.env);
     for (const each of [a, b]) {
       await until(async () => ((await talk(`${each.url}/ready`)).status === 200 ? true : null), nodes);

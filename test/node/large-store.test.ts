@@ -53,7 +53,7 @@ itInFull(
     writeFileSync(file, bytes);
 
     expect((await start()).peakMib).toBeLessThan(PEAK_MIB_MAX);
-    expect(node.output).toContain('Healing');
+    expect(node.output).toContain('the store lost a record');
   },
   2 * BUDGET_MS,
 );

@@ -58,7 +58,7 @@ describe('the log of commits of a lone node', () => {
     await write('b');
     const verdict = judgeCheckpoints([old, await log(`?from=${old.size}`)], [], null);
     expect(verdict).toMatchObject({ ok: true, hasContradiction: false });
-    expect(node.output).toContain('given up');
+    expect(node.output).toContain('the operator accepted the loss');
     expect(node.output).not.toMatch(ENDED);
   }, 120_000);
 

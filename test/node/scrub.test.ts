@@ -59,7 +59,7 @@ describe('the scrub', () => {
     expect([run(2 * scrubPauseMs).length, bodies.lostCount]).toEqual([0, 0]);
   });
 
-  it('reports a zeroed page of LMDB’s tree in each pass, and asks for no repair, which would fail', async () => {
+  it('reports a zeroed page of LMDB’s tree once, and asks for no repair, which would fail', async () => {
     const { add, commit, run, bodies } = await make();
     add(100, 1_200);
     await commit();
@@ -71,7 +71,7 @@ describe('the scrub', () => {
     const first = found();
     // A page holds two or three of them, and the failed reads must not spoil the others.
     expect([2, 3]).toContain(first);
-    expect([found(), bodies.lostCount]).toEqual([first, 0]);
+    expect([found(), bodies.unreachableCount, bodies.lostCount]).toEqual([0, first, 0]);
     add(1, 10);
     await commit();
   });

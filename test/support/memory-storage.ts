@@ -7,7 +7,6 @@ import { StorageCorruptError, StorageFailedError } from '../../node/errors.ts';
 import { contentOf, withChecksum, storedChecksumOf, checkedContent } from '../../node/storage/checksum.ts';
 import { metaAfter } from '../../node/storage/store-meta.ts';
 import {
-  difference,
   faultOfTotal,
   TOTAL_ZERO,
   withoutRecord,
@@ -32,8 +31,8 @@ export class MemoryStorage implements Storage {
   #isClosed = false;
   /** damaged serials that the last load found */
   #damaged = new Set<number>();
-  /** what the last load missed */
-  #loss: ControlTotal = TOTAL_ZERO;
+  /** the control total of the sound records at the last load */
+  #sound: ControlTotal = TOTAL_ZERO;
 
   constructor(disk: MemoryDisk = newMemoryDisk()) {
     this.#disk = disk;
@@ -58,11 +57,11 @@ export class MemoryStorage implements Storage {
     await Promise.resolve();
   }
 
-  async clearDamage(): Promise<void> {
+  async dropDamaged(meta: StoreMeta): Promise<void> {
     if (this.#isClosed) throw closed();
-    for (const serial of this.#damaged) this.#set(serial, null);
-    this.#disk.total = difference(this.#disk.total, this.#loss);
-    this.#loss = TOTAL_ZERO;
+    for (const serial of this.#damaged) this.#disk.records.delete(serial);
+    this.#disk.total = this.#sound;
+    this.#disk.meta = meta;
     await Promise.resolve();
   }
 
@@ -74,9 +73,7 @@ export class MemoryStorage implements Storage {
   #set(serial: number, stored: Uint8Array | null): void {
     const disk = this.#disk;
     const before = disk.records.get(serial);
-    // damaged records stay in the control total until the loss is mended
-    if (!this.#damaged.delete(serial) && before !== undefined)
-      disk.total = withoutRecord(disk.total, storedChecksumOf(before));
+    if (before !== undefined) disk.total = withoutRecord(disk.total, storedChecksumOf(before));
     if (stored === null) disk.records.delete(serial);
     else {
       disk.total = withRecord(disk.total, storedChecksumOf(stored));
@@ -95,16 +92,16 @@ export class MemoryStorage implements Storage {
       const bytes = checkedContent(serial, stored);
       if (bytes === null) {
         bad.add(serial);
-        damaged({ serial, records: 1, detail: 'checksum mismatch', bytes: contentOf(stored) });
+        damaged({ serial, isTotal: false, detail: 'checksum mismatch', bytes: contentOf(stored) });
       } else {
         found = withRecord(found, storedChecksumOf(stored));
         yield { serial, bytes };
       }
     }
     this.#damaged = bad;
-    this.#loss = difference(total, found);
+    this.#sound = found;
     const fault = faultOfTotal(total, found, bad.size);
-    if (fault !== null) damaged({ serial: null, records: null, detail: fault, bytes: null });
+    if (fault !== null) damaged({ serial: null, isTotal: false, detail: fault, bytes: null });
   }
 }
 

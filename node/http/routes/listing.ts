@@ -2,7 +2,7 @@
  * Listings: pages of entries, of keys, or only their number, for a range of keys. Keys whose winner is a tombstone are
  * left out, whatever siblings they have. Clients can still read such keys one by one.
  */
-import type { Response } from 'express';
+import type { Request, Response } from 'express';
 import { HttpProblem } from '../../errors.ts';
 import type { Listed } from '../../ports.ts';
 import {
@@ -79,9 +79,24 @@ export async function sendPage(
       return { count: keys.length, next, text: `,"keys":${JSON.stringify(keys)}` };
     }
     // mutation point: page-of-entries
-    const { entries, next } = await api.entries(listed, limit, pageBytesMax);
-    return { count: entries.length, next, text: `,"entries":[${entries.map(entryText).join(',')}]` };
+    const { entries, unreadable, next } = await api.entries(
+      listed,
+      limit,
+      pageBytesMax,
+      isLenient(response.req),
+    );
+    const omitted = unreadable === undefined ? '' : `,"unreadable":${JSON.stringify(unreadable)}`;
+    return {
+      count: entries.length,
+      next,
+      text: `,"entries":[${entries.map(entryText).join(',')}]${omitted}`,
+    };
   }
+}
+
+/** Whether the client would rather have the readable values than an error. @see RFC 7240, section 4.4 */
+export function isLenient(request: Request): boolean {
+  return /\bhandling="?lenient\b/i.test(request.get('prefer') ?? '');
 }
 
 function listedBy(query: StateQuery): Listed {

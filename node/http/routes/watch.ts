@@ -7,6 +7,7 @@ import type { NextFunction, Request, Response, Router } from 'express';
 import type { Watch, Watched } from '../../ports.ts';
 import { checkContact } from './consistency.ts';
 import { EventStreams, PATIENCE_BEATS } from './event-streams.ts';
+import { isLenient } from './listing.ts';
 import { parseQuery } from '../request/query.ts';
 import { onlyMethods } from '../middleware/methods.ts';
 import { newRouter, type RouteContext } from './context.ts';
@@ -67,12 +68,13 @@ export function watchRoutes(context: RouteContext): Router {
     let isSending = true;
     let isWoken = false;
     let beatsUnread = 0;
-    const watch: Watch = api.watch(prefix, cursor, () => {
+    const wake = (): void => {
       if (isSending || isWoken) return;
       isWoken = true;
       // All changes of this turn go into one chunk.
       soon(send);
-    });
+    };
+    const watch: Watch = api.watch(prefix, cursor, wake, isLenient(request));
     const mayWrite = streams.begin(request, response, beat, () => watch.close());
     if (!mayWrite) return;
     let wasCutOff = api.isCutOff();
@@ -142,6 +144,8 @@ function dataText(told: Watched): string {
     }
     case 'delete':
       return JSON.stringify({ key: told.key, expired: told.isExpired });
+    case 'unreadable':
+      return JSON.stringify({ key: told.key });
     case 'snapshot':
     case 'live':
       return '{}';

@@ -110,6 +110,12 @@ export const EntriesResponse = z.object({
   entries: z
     .array(z.object(entryFields))
     .describe('One page of entries, ordered by the UTF-8 bytes of the key.'),
+  unreadable: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'Keys that the page omits, because their values are damaged at this node. Only with the header `Prefer: handling=lenient`; without it, such a page gets 503.',
+    ),
   ...pageFields,
 });
 export type EntriesResponse = z.infer<typeof EntriesResponse>;

@@ -16,6 +16,8 @@ export class BackupContent {
   /** the last signature checked; the records of a commit share one */
   #checked: Signed | null = null;
   #note: StateNote | null = null;
+  /** keys that lack a record, because the node could not read it */
+  readonly omitted: string[] = [];
 
   /** @throws CodecError when something is not genuine */
   take(part: BackupPart): void {
@@ -25,6 +27,9 @@ export class BackupContent {
         return;
       case 'records':
         for (const record of part.records) this.#add(record);
+        return;
+      case 'omitted':
+        for (const key of part.keys) this.omitted.push(key);
         return;
       case 'held':
         throw new CodecError('this is only the rest of an interrupted backup');

@@ -7,6 +7,7 @@
  *       2 records   a list as in a message (record-list.ts)
  *       3 end       the node's signed note (state-note.ts) with the root of the final state; the last part
  *       4 held      32-byte ids, in place of records that the reader has; only in a stream that resumes another
+ *       5 omitted   a JSON list of keys that lack a record, because the node could not read it; only from such a node
  *     32        SHA-256 of everything before
  */
 import { createHash, type Hash } from 'node:crypto';
@@ -18,7 +19,7 @@ import type { SignedRecord } from '../state/record.ts';
 
 const FORMAT = 'aethel/backup/v2';
 const BACKUP_MAGIC = Buffer.from(`${FORMAT}\n`, 'latin1');
-const KIND = { anew: 1, records: 2, end: 3, held: 4 } as const;
+const KIND = { anew: 1, records: 2, end: 3, held: 4, omitted: 5 } as const;
 const HEAD_BYTES = 1 + 4;
 const DIGEST_BYTES = 32;
 /** Size limit of one part. Writers stay far below it; a reader holds one part in memory. */
@@ -35,6 +36,7 @@ export type BackupPart =
   /** signatures are not verified yet */
   | { readonly type: 'records'; readonly records: readonly SignedRecord[] }
   | { readonly type: 'held'; readonly ids: readonly RecordId[] }
+  | { readonly type: 'omitted'; readonly keys: readonly string[] }
   /** its signature is checked; `text` is the note as it was signed */
   | { readonly type: 'end'; readonly note: StateNote; readonly text: string };
 
@@ -60,6 +62,10 @@ export class BackupWriter {
 
   held(ids: readonly RecordId[]): Uint8Array {
     return this.#part(KIND.held, Buffer.from(ids.join(''), 'hex'));
+  }
+
+  omitted(keys: readonly string[]): Uint8Array {
+    return this.#part(KIND.omitted, Buffer.from(JSON.stringify(keys)));
   }
 
   /** @param note as `writeStateNote` makes it */
@@ -127,6 +133,8 @@ export class BackupReader {
         return { type: 'anew', paths: digestsIn(body) };
       case KIND.held:
         return { type: 'held', ids: digestsIn(body) as RecordId[] };
+      case KIND.omitted:
+        return { type: 'omitted', keys: keysIn(body) };
       case KIND.records: {
         const reader = new ByteReader(body);
         const records = readRecords(reader, PART_BYTES_MAX);
@@ -141,6 +149,14 @@ export class BackupReader {
       default:
         throw new CodecError(`part of kind ${kind}`);
     }
+  }
+}
+
+function keysIn(body: Buffer): readonly string[] {
+  try {
+    return (JSON.parse(body.toString('utf8')) as readonly unknown[]).map(String);
+  } catch {
+    throw new CodecError('malformed list of omitted keys');
   }
 }
 

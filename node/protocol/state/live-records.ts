@@ -4,7 +4,7 @@
  * keeps all indexes consistent.
  */
 import type { CooperativeTask } from '../cooperative-task.ts';
-import type { NodeId, RecordId } from '../ids.ts';
+import type { Digest, NodeId, RecordId } from '../ids.ts';
 import { Deadlines } from './deadlines.ts';
 import { isExpiry } from './expiry.ts';
 import { withoutBody } from './former-record.ts';
@@ -102,6 +102,20 @@ export class LiveRecords {
 
   get trie(): TrieView {
     return this.#trie;
+  }
+
+  rootWithout(records: readonly SignedRecord[]): Digest {
+    const rootWith = (isKept: (id: RecordId) => boolean): Digest => {
+      for (const { key } of records) {
+        const ids = this.#store.beforeChange(key).map(({ id }) => id);
+        this.#trie.set(this.#store.path(key), ids.filter(isKept));
+      }
+      return this.#trie.root();
+    };
+    const omitted = new Set(records.map(({ id }) => id));
+    const root = rootWith((id) => !omitted.has(id));
+    rootWith(() => true);
+    return root;
   }
 
   get tombstoneCount(): number {

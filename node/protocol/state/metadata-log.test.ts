@@ -33,7 +33,7 @@ describe('the pieces of the metadata', () => {
     for (let n = 1; n <= 300; n += 1) bytes += commit(n).metadata.length;
     expect(bytes / 300).toBeLessThan(200);
     const read = decodeMetadata(stored());
-    expect([read.vector.equals(seen), read.hasGap]).toEqual([true, false]);
+    expect(read.vector.equals(seen)).toBe(true);
   });
 
   it('keep the long ranges before and after more holes than a vector may have', () => {
@@ -64,17 +64,7 @@ describe('the pieces of the metadata', () => {
     commit(1);
     const { metadata } = commit(2);
     const read = decodeMetadata(Buffer.concat([stored(), metadata]));
-    expect([read.vector.equals(seen), read.hasGap]).toEqual([true, false]);
-  });
-
-  it.each<[string, Partial<CurrentMetadata>]>([
-    ['an addendum', {}],
-    ['a whole', { membersEdition: 1 }],
-  ])('show that the store lost %s', (_, change) => {
-    const { commit } = lattice(40);
-    const [first, , third] = [commit(1), commit(2, change), commit(3, change)];
-    expect(third.follows).toBeDefined();
-    expect(decodeMetadata(Buffer.concat([first.metadata, third.metadata])).hasGap).toBe(true);
+    expect(read.vector.equals(seen)).toBe(true);
   });
 
   it('name an author that the whole left out, once a record of that author is replaced', () => {

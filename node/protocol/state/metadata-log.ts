@@ -42,7 +42,7 @@ export class MetadataLog {
       this.#last = null;
       return { metadata: whole };
     }
-    // An empty addendum numbers the full metadata, so that a reader notices if the next one is missing.
+    // An empty addendum numbers the full metadata, as the format of 1.0 requires.
     const numbered = encodeAddendum(this.#number, current.head, new VersionVector());
     const metadata = Buffer.concat([whole, numbered]);
     this.#wholeBytes = metadata.length;

@@ -68,8 +68,6 @@ export function encodeMetadata({ head, forgottenMs, vector, members }: ReplicaMe
 
 export interface StoredMetadata extends ReplicaMetadata {
   readonly vector: VersionVector;
-  /** An addendum is missing, so the vector does not show all that the store had. */
-  readonly hasGap: boolean;
 }
 
 /** @throws CodecError */
@@ -85,16 +83,14 @@ export function decodeMetadata(bytes: Uint8Array): StoredMetadata {
     const id = nodeIdOf(reader.bytes(PUBLIC_KEY_BYTES));
     members.push({ id, silentMs: reader.u48(), heardAtMs: reader.u48() });
   }
-  let hasGap = false;
-  for (let last: number | null = null; reader.remaining > 0;) {
-    const number = reader.u48();
-    hasGap ||= last !== null && number > last + 1;
-    last = number;
+  while (reader.remaining > 0) {
+    // the addendum's number
+    reader.u48();
     head = Uint8Array.from(reader.bytes(HASH_BYTES));
     vector.join(VersionVector.read(reader));
   }
   reader.end();
-  return { head, forgottenMs, vector, members, hasGap };
+  return { head, forgottenMs, vector, members };
 }
 
 /**

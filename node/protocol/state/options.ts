@@ -95,14 +95,6 @@ export const RECENT_COMMITS_MAX = 128;
 /** Authors whose commits are remembered, about 2.5 MB in all. A guess: more than write at a time. */
 export const RECENT_AUTHORS_MAX = 64;
 
-// ── loss.ts ──────────────────────────────────────────────────────────────────────────────────────────────────────────
-
-/**
- * New records whose contexts a damaged node searches for what it lost. Beyond that, a sound member must vouch for the
- * state. A guess. Raising it makes each check of the repair block the thread for longer.
- */
-export const LOSS_LOOKUPS_MAX = 10_000;
-
 // ── metadata-log.ts, metadata.ts ─────────────────────────────────────────────────────────────────────────────────────
 
 /**

@@ -216,8 +216,7 @@ export class Replica {
     return { ok: true, records, written };
   }
 
-  /** @param isHealing then every new dot in the vector counts as a lost record that has come back (loss.ts) */
-  merge(record: VerifiedRecord, wallMs: number, isHealing = false): MergeOutcome {
+  merge(record: VerifiedRecord, wallMs: number): MergeOutcome {
     this.#incidents.lookAtCommit(record);
     const isSeen = this.#vector.has(record.dot);
     const isFirst = !isSeen && this.#live.isFirst(record);
@@ -241,7 +240,7 @@ export class Replica {
     if (outcome === 'known') return outcome;
     if (outcome === 'covered') {
       // Its successor has overtaken it. A hole in the vector would stay for good, and look like lost gossip.
-      if (!isHealing) this.#vector.add(record.dot);
+      this.#vector.add(record.dot);
       return this.evidence.applyCovered(record);
     }
     this.#live.add(record, removed);
@@ -347,7 +346,7 @@ export class Replica {
     return this.#vector;
   }
 
-  /** The metadata to store besides the records. @param seen includes records that are lost for now */
+  /** The metadata to store besides the records. */
   remembered(seen: VersionVector): Omit<CurrentMetadata, 'members' | 'membersEdition'> {
     const dots = rememberedOf(seen, (author) => this.#live.records.dots.countOf(author));
     return { head: this.#log.head, forgottenMs: this.#live.collected.forgottenMs, ...dots };
@@ -373,6 +372,11 @@ export class Replica {
 
   root(): Digest {
     return this.#live.trie.root();
+  }
+
+  /** The root that the state would have without these live records. */
+  rootWithout(records: readonly SignedRecord[]): Digest {
+    return this.#live.rootWithout(records);
   }
 
   /** Keys that belong to the cluster: clients do not see them, and `size` does not count them. */

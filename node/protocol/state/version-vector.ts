@@ -166,13 +166,6 @@ export class VersionVector {
     return this.without(this.without(other));
   }
 
-  /** All dots up to the last one of each author. */
-  withoutHoles(): VersionVector {
-    const whole = new VersionVector();
-    for (const author of this.#ranges.keys()) whole.#put(author, [1, this.last(author)]);
-    return whole;
-  }
-
   /** The first `count` ranges, in the order of `ranges`. */
   firstRanges(count: number): VersionVector {
     const first = new VersionVector();

@@ -4,9 +4,13 @@
  *
  * Usually the node fetches all records of one member that has caught up itself. When a whole cluster starts, there is
  * no such member. Then the node needs the records of all that it hears, and waits a while for the others.
+ *
+ * A node whose store lost records is healing. It can catch up only with a member that knew it before the loss, because
+ * any other one may never have had those records (ADR 19).
  */
 import type { Beacon } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
+import { certificateKey } from '../members/certificate.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { isReserved } from '../state/reserved.ts';
@@ -18,8 +22,18 @@ import type { PeerSyncState } from './peer-state.ts';
 /** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
 export type InitialSyncState = 'running' | 'alone' | 'done';
 
+/** What is known of the time before the store lost records. */
+export interface Loss {
+  /** when the loss was found, ms since the epoch */
+  readonly atMs: number;
+  /** the members that the node had heard by then; null: that list is lost too */
+  readonly members: readonly NodeId[] | null;
+}
+
 export interface InitialSyncModules {
   readonly step: Step;
+  readonly self: NodeId;
+  readonly operator: NodeId | null;
   readonly replica: Replica;
   readonly members: { readonly counting: number; readonly size: number; counts(id: NodeId): boolean };
   readonly refusals: { readonly lacksSpace: boolean };
@@ -59,7 +73,8 @@ export class InitialSync {
   readonly #modules: InitialSyncModules;
   readonly #sources = new Map<NodeId, Source>();
   #state: InitialSyncState = 'running';
-  #start = { at: 0, wallMs: 0, isReturning: false };
+  #start = { at: 0, wallMs: 0, isReturning: false, isEmpty: false };
+  #loss: Loss | null = null;
   /** when a record from before the start last arrived, and when nobody was last heard; ms, monotonic */
   #fetchedAt = -Infinity;
   #aloneAt = 0;
@@ -74,15 +89,26 @@ export class InitialSync {
     return this.#state;
   }
 
-  /** What the members are told. A full node that has refused records vouches for nobody's state. */
-  get told(): Pick<Beacon, 'isCatchingUp' | 'isWaiting'> {
-    if (this.#state !== 'done') return { isCatchingUp: true, isWaiting: this.#isWaiting };
-    return { isCatchingUp: this.#modules.refusals.lacksSpace, isWaiting: false };
+  get isHealing(): boolean {
+    return this.#loss !== null;
   }
 
-  start(): void {
-    const { step, members } = this.#modules;
-    this.#start = { at: step.now, wallMs: step.wallMs, isReturning: members.size > 0 };
+  /** What the members are told. A full node that has refused records vouches for nobody's state. */
+  get told(): Pick<Beacon, 'isHealing' | 'isCatchingUp' | 'isWaiting'> {
+    const { isHealing } = this;
+    if (this.#state !== 'done') return { isHealing, isCatchingUp: true, isWaiting: this.#isWaiting };
+    return { isHealing, isCatchingUp: this.#modules.refusals.lacksSpace, isWaiting: false };
+  }
+
+  start(loss: Loss | null): void {
+    const { step, members, replica } = this.#modules;
+    this.#loss = loss;
+    this.#start = {
+      at: step.now,
+      wallMs: step.wallMs,
+      isReturning: members.size > 0,
+      isEmpty: replica.size() === 0,
+    };
     this.update();
   }
 
@@ -123,8 +149,37 @@ export class InitialSync {
     const heard = [...peers()].filter(({ id }) => isHeard(id));
     for (const id of this.#sources.keys()) if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
     this.#isWaiting = heard.length < Math.max(step.seeds, members.counting);
-    this.#state = heard.length === 0 ? this.#withoutMembers() : this.#hasCaughtUp(heard) ? 'done' : 'running';
+    if (this.#loss !== null) this.#endLoss(this.#loss, heard);
+    else
+      this.#state =
+        heard.length === 0 ? this.#withoutMembers() : this.#hasCaughtUp(heard) ? 'done' : 'running';
     if (this.#state === 'done') this.#sources.clear();
+  }
+
+  #endLoss(loss: Loss, heard: readonly PeerSyncState[]): void {
+    const { step, replica } = this.#modules;
+    for (const { id, root, settled } of heard) {
+      const source = this.#sources.get(id);
+      if (source?.hasCaughtUp !== true) continue;
+      if (settled.isCurrent(root)) source.target ??= settled.seen?.clone() ?? null;
+      const fetched =
+        root === replica.root() ? replica.vector : this.#hasReachedTarget(source, settled) && source.target;
+      if (!fetched || !(loss.members?.includes(id) ?? this.#showsOurPast(fetched, loss))) continue;
+      this.#loss = null;
+      this.#state = 'done';
+      return step.emit({ type: 'recovered', peer: id });
+    }
+  }
+
+  /**
+   * Whether a member's state has signed records about this node from before the loss. A healing node signs nothing, so
+   * any record of its own will do. Under an operator it may never have signed one, but it was admitted.
+   */
+  #showsOurPast(fetched: VersionVector, { atMs }: Loss): boolean {
+    const { self, operator, replica } = this.#modules;
+    if (replica.vector.last(self) > 0 && fetched.last(self) > 0) return true;
+    const admissions = operator === null ? [] : replica.live(certificateKey(operator, self));
+    return admissions.some(({ dot, stamp }) => stamp.wallMs < atMs && fetched.has(dot));
   }
 
   #withoutMembers(): InitialSyncState {
@@ -141,6 +196,8 @@ export class InitialSync {
     const { step } = this.#modules;
     const fetched = heard.filter((peer) => this.#isFetched(peer));
     if (fetched.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
+    // Empty nodes beside a damaged one are no new cluster.
+    if (this.#start.isEmpty && heard.some(({ isHealing }) => isHealing)) return false;
     const hasAll = fetched.length === heard.length;
     if (!this.#start.isReturning && this.#missesSource()) return false;
     if (hasAll && !this.#isWaiting && !heard.some(({ id }) => this.#sources.get(id)?.isWaiting))

@@ -217,8 +217,6 @@ export const SESSION_DEFAULTS: SessionOptions = {
 };
 /** Larger sets of learnt records are not announced (`announceMax`), so they need not be remembered. */
 export const LEARNT_MAX = 100;
-/** Pages in which a healing node must catch up with the writes (replacements.ts). A guess; more prolong a session. */
-export const REPLACEMENT_PAGES_MAX = 32;
 
 // ── donor-selector.ts ────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -10,7 +10,6 @@ import type { Beacon } from '../inputs-effects.ts';
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { PeerReport } from '../read-view.ts';
-import type { Loss } from '../state/loss.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
@@ -69,7 +68,6 @@ export class Reconciler {
   readonly #options: SyncOptions;
   readonly #peers = new Map<NodeId, PeerSyncState>();
   readonly #sessions = new Map<NodeId, Session>();
-  #loss: Loss | null = null;
   readonly #donors: DonorSelector;
   readonly pruner: SupersededPruner;
 
@@ -93,22 +91,8 @@ export class Reconciler {
     for (const lung of ['p2p', 'http'] as const) this.giveUp(id, lung, 'forgotten');
   }
 
-  /** @param loss what our store lost; null: nothing, or it has come back */
-  setLoss(loss: Loss | null): void {
-    this.#loss = loss;
-  }
-
-  get isHealing(): boolean {
-    return this.#loss !== null;
-  }
-
-  /** The version vector from before the loss; null if nothing is lost, or if the vector is unknown. */
-  get lost(): VersionVector | null {
-    return this.#loss?.seen ?? null;
-  }
-
   /** What our heartbeat says of our state to this member. */
-  tell(id: NodeId): Pick<Beacon, 'root' | 'records' | 'isHealing' | 'vector'> {
+  tell(id: NodeId): Pick<Beacon, 'root' | 'records' | 'vector'> {
     const { replica } = this.#modules;
     const { vector } = replica;
     const root = replica.root();
@@ -116,12 +100,7 @@ export class Reconciler {
     const authorsMax = isSmall ? BEACON_AUTHORS_MAX : BEACON_WRITERS_MAX;
     const fits = vector.authorCount <= authorsMax && vector.size <= BEACON_RANGES_MAX;
     const isTold = fits && this.#peers.get(id)?.root !== root;
-    return {
-      root,
-      records: replica.recordCount(),
-      isHealing: this.isHealing,
-      vector: isTold ? vector.clone() : null,
-    };
+    return { root, records: replica.recordCount(), vector: isTold ? vector.clone() : null };
   }
 
   /** Whether none of our own sessions is running. */
@@ -130,12 +109,11 @@ export class Reconciler {
   }
 
   /** What a member last said of its state. */
-  toldBy(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'seen' | 'stableSerial'> {
+  toldBy(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'stableSerial'> {
     const told = this.#peers.get(id);
     return {
       root: told?.root ?? null,
       isHealing: told?.isHealing ?? null,
-      seen: told?.settled.seen ?? null,
       stableSerial: this.stableSerialOf(id),
     };
   }
@@ -293,12 +271,10 @@ export class Reconciler {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     const { step, replica, reach, exchanges, isNeighbour, isFullMesh, noteUnlike } = this.#modules;
-    // While healing we must know what a sound member has seen, even if its root is ours.
-    const mustVouch = this.isHealing && peer.isHealing === false && peer.settled.seen === null;
     const isAwaited = replica.tombstoneCount > 0 && isFullMesh() && peer.stability.isOverdue(step.now);
     // The root of a member that is not a neighbour is stale, and its own neighbours settle what it lacks.
     const isPartner = isNeighbour(id) || isAwaited;
-    if (!isPartner || peer.root === null || (peer.root === replica.root() && !mustVouch)) {
+    if (!isPartner || peer.root === null || peer.root === replica.root()) {
       peer.unlikeSince = null;
       return;
     }
@@ -323,7 +299,7 @@ export class Reconciler {
     const share = this.#donors.shareOf(peer, task, this.#peers.size === 1);
     const isMassCollecting = (): boolean => peer.massCollection.isUnderWay(replica, step.now);
     const roots = { local, remote };
-    const conditions = { isStuck, isMassCollecting, isHealing: this.isHealing, ...due };
+    const conditions = { isStuck, isMassCollecting, ...due };
     const session = new Session(
       { peer: id, lung, at: step.now, roots, settled, limits, share, ...conditions },
       SESSION_DEFAULTS,
@@ -390,7 +366,7 @@ export class Reconciler {
     // A member that is no neighbour gets a single session, when it holds back tombstones.
     const isSingle = !this.#modules.isNeighbour(peer.id);
     const mustFetch = this.#mustFetch(peer);
-    const needsDelta = !isCarried || mustFetch || peer.isUrgent || isSingle || this.isHealing;
+    const needsDelta = !isCarried || mustFetch || peer.isUrgent || isSingle;
     // Without the member's vector, only comparisons show which tombstones it has (stability.ts).
     const isSuccessor = peer.settled.seen === null || peer.id === this.#successor();
     const isFull =

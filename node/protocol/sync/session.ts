@@ -21,7 +21,6 @@ import type { TransferLimits } from './transfer-limits.ts';
 import { ThroughputWindow } from './throughput-window.ts';
 import { LEARNT_MAX, SUBTREE_BYTES, type SessionOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
-import { Replacements } from './replacements.ts';
 import type { Comparison } from './stability.ts';
 import { Transfers } from './transfers.ts';
 
@@ -40,8 +39,6 @@ export interface SessionStart {
   readonly isStuck: boolean;
   /** A full comparison is due (full-comparison.ts). It skips the delta if gossip is bringing those records. */
   readonly full?: 'at_once' | 'after_delta';
-  /** Our store has lost records (replacements.ts). */
-  readonly isHealing?: boolean;
   /** Whether either side is collecting many tombstones now (mass-collection.ts). Default: never. */
   readonly isMassCollecting?: () => boolean;
 }
@@ -63,7 +60,6 @@ export class Session {
   readonly learnt: SignedRecord[] = [];
   readonly #options: SessionOptions;
   readonly #delta: Delta;
-  readonly #replacements: Replacements;
   #descent: Descent | null = null;
   #step: Step = { strategy: 'equal', reason: 'roots_equal' };
   readonly #steps: Step[] = [];
@@ -89,7 +85,6 @@ export class Session {
     this.#options = options;
     this.#delta = new Delta(options, start.settled, start.limits, start.share);
     this.transfers = new Transfers(options, start.limits);
-    this.#replacements = new Replacements(start.share.vector, start.limits);
     this.throughput = new ThroughputWindow(start.share.vector);
   }
 
@@ -134,7 +129,7 @@ export class Session {
 
   /** Records that came. */
   get pulled(): number {
-    return this.#delta.pulled + this.transfers.pulled + this.#replacements.pulled;
+    return this.#delta.pulled + this.transfers.pulled;
   }
 
   /** Records that were sent. */
@@ -215,7 +210,6 @@ export class Session {
     this.roundTrips += 1;
     if (reply.type === 'refused') return `refused_${reply.reason}`;
     this.peerRoot = reply.root;
-    if (this.#replacements.isAsking) return this.#replacements.take(reply);
     if (this.transfers.isAsking) return this.transfers.take(reply);
     if (this.#descent !== null) return this.#descent.take(reply, replica);
     if (reply.type === 'missing' && this.#step.strategy === 'delta') {
@@ -240,15 +234,9 @@ export class Session {
       // Records moved and the roots still differ: most likely both sides wrote meanwhile.
       else return null;
     }
-    return this.#descent?.next(replica) ?? this.transfers.next(replica) ?? this.#conclude(replica);
-  }
-
-  /** The transfers of a comparison are over. */
-  #conclude(replica: Replica): SyncRequest | null {
+    const question = this.#descent?.next(replica) ?? this.transfers.next(replica);
     const { hasGaps, missed } = this.transfers;
-    if (hasGaps) return null;
-    const question = this.start.isHealing && missed.size > 0 ? this.#replacements.next(replica) : null;
-    if (question === null && !this.#replacements.hasGaps) this.comparison = { serial: this.#serial, missed };
+    if (question === null && !hasGaps) this.comparison = { serial: this.#serial, missed };
     return question;
   }
 

@@ -25,8 +25,6 @@ export interface RecordFilterModules {
   readonly isMet: (id: NodeId) => boolean;
   /** this member sent a deleted value, so it needs a tombstone that was already collected here */
   readonly lacksTombstone: (id: NodeId) => void;
-  /** our store has lost records */
-  readonly isHealing: () => boolean;
 }
 
 /** Merges the records that members send, and remembers those that it refuses. */
@@ -66,7 +64,7 @@ export class RecordFilter {
       }
       const outcome = this.#isOneTooMany(record.dot.author)
         ? 'full'
-        : this.#replica.merge(record, this.#step.wallMs, this.#modules.isHealing());
+        : this.#replica.merge(record, this.#step.wallMs);
       switch (outcome) {
         case 'fresh':
           fresh.push(record);

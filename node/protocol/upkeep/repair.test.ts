@@ -51,6 +51,7 @@ function repairOf(lost: RecordId[], answer: (want: readonly RecordId[]) => void 
     step,
     bodies: {
       lost: (from: number, count: number) => lost.slice(from, from + count),
+      unreachableCount: 0,
       get lostCount() {
         return lost.length;
       },

@@ -4,13 +4,14 @@
  */
 import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
+import type { ReadView } from '../read-view.ts';
 import type { Bodies } from '../state/memory/bodies.ts';
 import type { Step } from '../step.ts';
 import { REPAIR_PAUSE_MS, REPAIR_WANTED_MAX } from './options.ts';
 
 export interface RepairModules {
   readonly step: Step;
-  readonly bodies: Pick<Bodies, 'lost' | 'lostCount'>;
+  readonly bodies: Pick<Bodies, 'lost' | 'lostCount' | 'unreachableCount'>;
   readonly scrub: { advance(): void };
   /** `answered` is called when the member has answered, or will not. */
   readonly exchanges: { fetch(peer: NodeId, lung: LungName, want: readonly RecordId[]): void };
@@ -34,8 +35,9 @@ export class Repair {
     this.#modules = modules;
   }
 
-  get lostCount(): number {
-    return this.#modules.bodies.lostCount;
+  get damaged(): ReadView['damagedValues'] {
+    const { lostCount, unreachableCount } = this.#modules.bodies;
+    return { lost: lostCount, unreachable: unreachableCount };
   }
 
   /** Searches for damage, and asks for what is lost. */

@@ -43,9 +43,9 @@ describe('a vector in parts', () => {
 
   it('arrives with the most authors and long numbers, and then past authors cost nothing', () => {
     const send = stream();
-    const all = new VersionVector();
-    for (let n = 1; n <= BEACON_AUTHORS_MAX; n += 1) all.join(holey(n, 1, 2 ** 52));
-    const vector = all.withoutHoles();
+    const vector = new VersionVector();
+    for (let n = 1; n <= BEACON_AUTHORS_MAX; n += 1)
+      for (const author of holey(n, 1).authors()) vector.join(VersionVector.ofRange(author, 1, 2 ** 52));
     const beats = Array.from({ length: 20 }, () => send(vector));
     expect(beats.at(-1)?.got?.equals(vector)).toBe(true);
     expect(beats.at(-1)?.bytes).toBe(stream()(new VersionVector()).bytes);

@@ -63,6 +63,8 @@ export class Bodies {
   #youngBytes = 0;
   /** by serial; found by reading, and no more than `LOST_MAX` */
   readonly #lost = new Map<number, RecordId>();
+  /** serials behind a damaged page of the store. They cannot be written either, so no member is asked for them */
+  readonly #unreachable = new Set<number>();
   /** how many were found damaged since `takeFound` */
   #found = 0;
 
@@ -134,13 +136,7 @@ export class Bodies {
    * lost only if a later pass misses it too.
    */
   check(serial: number, id: RecordId, pass: number): void {
-    try {
-      if (this.#stored(serial, id) !== null) return void this.#lost.delete(serial);
-    } catch {
-      // The store cannot write this serial either, so a repair would fail all later flushes. Only a start mends it.
-      this.#found += 1;
-      return;
-    }
+    if (this.#stored(serial, id) !== null) return void this.#lost.delete(serial);
     const young = this.#young.get(serial);
     if (young !== undefined) young.missedIn ??= pass;
     if (young?.missedIn !== pass) this.#lose(serial, id);
@@ -160,6 +156,10 @@ export class Bodies {
   readerOf(serial: number, id: RecordId): () => Uint8Array | null {
     const young = this.#young.get(serial)?.bytes;
     return () => young ?? this.#copied(serial, id);
+  }
+
+  get unreachableCount(): number {
+    return this.#unreachable.size;
   }
 
   get lostCount(): number {
@@ -187,7 +187,7 @@ export class Bodies {
   }
 
   #lose(serial: number, id: RecordId): void {
-    if (this.#lost.has(serial) || this.#lost.size >= LOST_MAX) return;
+    if (this.#lost.has(serial) || this.#unreachable.has(serial) || this.#lost.size >= LOST_MAX) return;
     this.#lost.set(serial, id);
     this.#found += 1;
   }
@@ -199,8 +199,16 @@ export class Bodies {
 
   /** @returns null unless the store has this very record under the serial */
   #stored(serial: number, id: RecordId): Uint8Array | null {
-    const kept = this.#reader?.read(serial) ?? null;
-    return kept !== null && new KeptRecord(kept).id === id ? kept : null;
+    try {
+      const kept = this.#reader?.read(serial) ?? null;
+      this.#unreachable.delete(serial);
+      return kept !== null && new KeptRecord(kept).id === id ? kept : null;
+    } catch {
+      if (this.#unreachable.has(serial) || this.#unreachable.size >= LOST_MAX) return null;
+      this.#unreachable.add(serial);
+      this.#found += 1;
+      return null;
+    }
   }
 }
 

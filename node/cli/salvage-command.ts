@@ -1,0 +1,126 @@
+/** `salvage`: makes one backup of all intact records in damaged stores and in backups (ADR 19). */
+import { appendFileSync, existsSync, globSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { exitOnStop } from '../app/signals.ts';
+import { Salvage } from '../backup/salvage.ts';
+import { StoreFile } from '../backup/store-file.ts';
+import { CommandError, EXIT } from '../errors.ts';
+import { CodecError } from '../protocol/codec.ts';
+import { flushDirectory } from '../system/files.ts';
+import type { Call, Command } from './command.ts';
+import { shown } from './entries.ts';
+import { checkSettings, settingOf } from './settings.ts';
+
+export const SALVAGE_COMMAND: Command = {
+  name: 'salvage',
+  summary: 'write the intact records of damaged stores to a backup, offline',
+  args: '[source...]',
+  onClosedPipe: 'fail',
+  options: [['--out <file>', 'the backup to write, which must not exist; "-" for standard output']],
+  help:
+    'A source is a data.mdb, a backup, a state directory or a directory of slots; the default is AETHEL_STATE_SLOTS ' +
+    'or AETHEL_STATE_DIR. Of a directory, it also reads the files that were set aside. Stop their nodes first. All ' +
+    'sources are merged as members would merge them, and none is changed. The report says what could not be read, ' +
+    'and which values may have been deleted before; --json names all of them. Exits with 0 if it wrote a backup. ' +
+    'Then run "aethel restore --replace".',
+  examples: [
+    'aethel salvage --out salvaged.aethel',
+    'aethel salvage a/data.mdb b/data.mdb monday.aethel --out merged.aethel',
+    'docker compose run --rm -T node salvage --out - > salvaged.aethel',
+  ],
+  run: salvage,
+};
+
+const BACKUP_START = 'aethel/backup/';
+const NAMED_MAX = 20;
+
+async function salvage(call: Call): Promise<undefined> {
+  const { args, value, warn, say, write, isJson } = call;
+  const out = value('out');
+  if (out === undefined || out === '') throw new CommandError('salvage needs --out <file>');
+  if (out !== '-' && existsSync(out)) throw new CommandError(`${out} exists; name a new file`, EXIT.store);
+  if (out !== '-' && !existsSync(dirname(out)))
+    throw new CommandError(`${dirname(out)} does not exist`, EXIT.store);
+  exitOnStop(EXIT.interrupted);
+  const merged = new Salvage();
+  const stores: StoreFile[] = [];
+  for (const path of (args.length > 0 ? args : [ownDirectory()]).flatMap(filesOf)) {
+    const file = new StoreFile(path);
+    warn(`reading ${path} (${file.bytes} bytes)`);
+    if (file.read(0, BACKUP_START.length).toString('latin1') === BACKUP_START) await addBackup(merged, path);
+    else {
+      stores.push(file);
+      await merged.addStore(file);
+    }
+  }
+  for (const file of stores) await merged.addStrays(file);
+  if (merged.state.recordCount() === 0) throw new CommandError('no intact record was found', EXIT.store);
+  if (out === '-') for await (const piece of merged.backup()) await write(piece);
+  else await save(merged, out);
+
+  const [keys, { doubtful }] = [merged.state.size(), merged];
+  const lines = [
+    ...stores.map(describe),
+    `${keys} keys with a value salvaged`,
+    doubtful.length === 0
+      ? 'no value comes from a free or damaged page, so no deleted value has returned from there'
+      : `${doubtful.length} values come from free or damaged pages; they may have been deleted or overwritten: ${some(doubtful)}`,
+    ...(stores.length > 1 || args.length > 1
+      ? ['a source that is much older than the others can return deleted values']
+      : []),
+  ];
+  const json = {
+    file: out,
+    keys,
+    doubtful,
+    stores: stores.map(({ path, damage }) => ({ path, unreadable: damage })),
+  };
+  if (out !== '-') say(lines.join('\n'), json);
+  else console.error(isJson ? JSON.stringify(json, null, 2) : lines.join('\n'));
+}
+
+function ownDirectory(): string {
+  checkSettings('AETHEL_STATE_SLOTS', 'AETHEL_STATE_DIR');
+  return settingOf('AETHEL_STATE_SLOTS') ?? settingOf('AETHEL_STATE_DIR') ?? '';
+}
+
+function filesOf(source: string): readonly string[] {
+  const stats = statSync(source, { throwIfNoEntry: false });
+  if (stats?.isFile() === true) return [source];
+  const names =
+    stats?.isDirectory() === true ? globSync('{,store/,slot-*/store/}data.mdb*', { cwd: source }) : [];
+  if (names.length === 0)
+    throw new CommandError(`${source} is no file, and no directory with a store`, EXIT.store);
+  return names.toSorted().map((name) => join(source, name));
+}
+
+async function addBackup(merged: Salvage, path: string): Promise<void> {
+  try {
+    await merged.addBackup(path);
+  } catch (error) {
+    throw error instanceof CodecError ? new CommandError(`${path}: ${error.reason}`, EXIT.store) : error;
+  }
+}
+
+async function save(merged: Salvage, file: string): Promise<void> {
+  const draft = `${file}.${process.pid}.tmp`;
+  process.once('exit', () => rmSync(draft, { force: true }));
+  // Synchronous, because a stop skips the line above while a thread of the pool writes (end-process.ts).
+  for await (const piece of merged.backup()) appendFileSync(draft, piece, { mode: 0o600 });
+  writeFileSync(draft, '', { flag: 'a', flush: true });
+  renameSync(draft, file);
+  flushDirectory(dirname(file));
+}
+
+function describe({ path, damage: { pages, keys, entries } }: StoreFile): string {
+  if (pages.length === 0 && entries === 0) return `${path}: all records are readable`;
+  const parts = [`${entries ?? 'an unknown number of'} entries are damaged or out of reach`];
+  if (pages.length > 0) parts.push(`bad pages: ${some(pages.map(String))}`);
+  if (keys.length > 0) parts.push(`damaged keys: ${some(keys)}`);
+  return `${path}: ${parts.join('; ')}`;
+}
+
+function some(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? `, and ${names.length - NAMED_MAX} more` : '';
+  return names.slice(0, NAMED_MAX).map(shown).join(', ') + more;
+}
