@@ -225,7 +225,7 @@ export interface Storage {
    * may not be there yet.
    */
   read(serial: number): Uint8Array | null;
-  /** Removes what the last load found damaged, and stores this meta. The store is then sound. Call it before any write. */
+  /** Removes what the last load found damaged, and stores this meta. Call it before any write. */
   dropDamaged(meta: StoreMeta): Promise<void>;
   close(): Promise<void>;
 }

@@ -20,6 +20,7 @@ export const PATIENT = [
   'client/balancer.test.ts',
   'client/client.test.ts',
   'client/cut-off.test.ts',
+  'node/backup/salvage.test.ts',
   'node/http/admission/connections.test.ts',
   'node/lungs/http/client/poll.test.ts',
   'node/lungs/p2p/peers/claimed-addresses.test.ts',

@@ -111,7 +111,10 @@ function reasonsOf({ config, core, driver, loss, leaving, stateWatch }: CheckedP
     },
     {
       name: 'catching_up',
-      find: () => core.initialSync !== 'done' && 'catching up: members may have records that this node lacks',
+      find: () =>
+        core.initialSync !== 'done' &&
+        !core.isHealing &&
+        'catching up: members may have records that this node lacks',
       remedy: 'Wait, or start the other members. If they are gone for good: aethel member forget ID.',
     },
   ];

@@ -82,12 +82,14 @@ it('names the key of a damaged record', async () => {
   expect(stores[0]?.damage).toEqual({ pages: [], keys: ['k150'], entries: 1 });
 });
 
-it('says that deleted values may have returned when their tombstones are lost, unless another copy has them', async () => {
+it('keeps a value deleted whose tombstone is lost, or else names it', async () => {
   const short = Buffer.from(whole.subarray(0, pageOf(whole, 'new 299 ') + 100));
   // Only the tombstone has a context after its key.
   const at = pageOf(short, 'gone7\0\u0001');
   short.fill(0, at, at + PAGE);
-  const { salvage } = await salvaged(short);
+  // The intact part of the tree shows that the value was removed.
+  expect((await salvaged(short)).salvage.state.hasValue('gone7')).toBe(false);
+  const { salvage } = await salvaged(short.fill(0, 0, 2 * PAGE));
   expect([salvage.state.hasValue('gone7'), salvage.doubtful.includes('gone7')]).toEqual([true, true]);
   const both = await salvaged(short, whole);
   expect([both.wrong, both.salvage.doubtful, both.salvage.state.size()]).toEqual([[], [], KEYS]);

@@ -2,8 +2,8 @@
  * Reads the records of a damaged `data.mdb` without LMDB, for `aethel salvage`. It never writes to the file.
  *
  * It first follows the tree as far as that is intact, which gives records that were certainly in the store. Each bad
- * page leaves a gap in the serials. If there is a gap, it searches all bytes of the file for records. Those *strays* may
- * be stale, because LMDB does not erase free pages. The search depends on nothing of LMDB's format.
+ * page leaves a gap in the serials. If there is a gap, it searches all bytes of the file for records. Those *strays*
+ * may be stale, because LMDB does not erase free pages. The search depends on nothing of LMDB's format.
  *
  * @see mdb.c: MDB_page, MDB_node and MDB_meta
  */

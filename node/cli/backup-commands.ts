@@ -34,8 +34,8 @@ export const BACKUP_COMMANDS: readonly Command[] = [
       'Clients may write meanwhile; the file has the state of one moment. "-" writes to standard output. An existing ' +
       'file is replaced when the new one is verified. Until then, <file>.part has what was received: the command ' +
       'resumes from it after a broken connection. After an interruption, run the same command again. ' +
-      'The command exits with 7 if the file is damaged. It does not verify standard output; run "aethel verify" on it. ' +
-      'Values that the node cannot read are omitted and named, and it exits with 7 too. Such a backup goes to ' +
+      'The command exits with 7 if the file is damaged. It does not verify standard output; run "aethel verify" on ' +
+      'it. Values that the node cannot read are omitted and named, and it exits with 7 too. Such a backup goes to ' +
       '<file>.incomplete if <file> exists.',
     examples: [
       'aethel backup monday.aethel',
@@ -191,7 +191,7 @@ function stateDirectory(replaces: boolean): string {
   const taken = existsSync(slots) ? readdirSync(slots).find((name) => /^slot-[1-9]/.test(name)) : undefined;
   if (taken === undefined || replaces) return join(slots, RESTORED_SLOT);
   throw new CommandError(
-    `${slots} already holds the slots of a cluster; use --replace after damage, or --cluster to roll back a running one`,
+    `${slots} already holds the slots of a cluster; use --replace after damage, or --cluster to roll one back`,
     EXIT.store,
   );
 }

@@ -64,7 +64,8 @@ async function salvage(call: Call): Promise<undefined> {
     `${keys} keys with a value salvaged`,
     doubtful.length === 0
       ? 'no value comes from a free or damaged page, so no deleted value has returned from there'
-      : `${doubtful.length} values come from free or damaged pages; they may have been deleted or overwritten: ${some(doubtful)}`,
+      : `${doubtful.length} values come from free or damaged pages; ` +
+        `they may have been deleted or overwritten: ${some(doubtful)}`,
     ...(stores.length > 1 || args.length > 1
       ? ['a source that is much older than the others can return deleted values']
       : []),

@@ -261,6 +261,7 @@ export class NodeMetrics {
       case 'limited':
       case 'crowded':
       case 'equivocation':
+      case 'recovered':
       case 'restored':
       case 'member':
       case 'collected':

@@ -210,6 +210,10 @@ describe('LmdbStorage', () => {
 
     it.each([
       ['a page of zeros', () => spoil(1000, 0, 0)],
+      [
+        'a header with a wrong checksum',
+        () => Buffer.from(whole.toString('latin1').replaceAll('"wallMs":1', '"wallMs":3'), 'latin1'),
+      ],
       ['a page of ones behind its head', () => spoil(1000, 24, 0xff)],
     ])('stays closed, or is set aside whole when it may: %s', async (_what, change) => {
       const damaged = change();

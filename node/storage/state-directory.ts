@@ -2,8 +2,8 @@
  * What a state directory shows about earlier runs. The file `store.made` is written when the store is created, before
  * its first record. From then on, a missing key or a missing or empty store is a loss, not a first start.
  *
- * The file `store.lost` exists from the moment that a loss is found until a member or the operator ends it. The operator
- * creates the file `accept-loss` for that. The node then removes that file, and keeps `store.lost` under another name.
+ * The file `store.lost` exists from the moment that a loss is found until a member or the operator ends it. For that,
+ * the operator creates the file `accept-loss`. The node then removes it, and keeps `store.lost` under another name.
  */
 import {
   closeSync,

@@ -9,7 +9,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { StorageCorruptError, StorageFailedError } from '../errors.ts';
 import { flushDirectory } from '../system/files.ts';
-import { FILE_NAME } from './lmdb-environment.ts';
+import { FILE_NAME, META_KEY } from './lmdb-environment.ts';
 
 const DAMAGED_PREFIX = `${FILE_NAME}.damaged-`;
 
@@ -27,6 +27,11 @@ const READ_ALL = `
     let entries = 0;
     for (const key of db.getKeys()) if (Number.isSafeInteger(key) && db.getBinary(key) !== undefined) entries += 1;
     if (entries !== db.getStats().entryCount) process.exit(${EXIT_DAMAGED});
+    // Without the header, nobody can tell which records are missing. See checksum.ts.
+    const { crc32 } = require('node:zlib');
+    const [header, key] = [db.getBinary(${META_KEY}), Buffer.alloc(8)];
+    key.writeDoubleBE(${META_KEY});
+    if (header && header.readUInt32BE(0) !== crc32(header.subarray(4), crc32(key))) throw new Error('bad header');
     require('node:fs').writeSync(1, ' whole');
     process.exit(0);
   } catch (error) {

@@ -128,7 +128,7 @@ it('one sound member from before the loss is enough for two that lost their stor
   for (const member of all) expect(await valuesAt(member)).toHaveLength(100);
 }, 240_000);
 
-it('a directory that 1.0 left while it healed stays lost, whomever it met meanwhile', async () => {
+it('a directory that 1.0 left while it healed is still healing, and does not trust its list of members', async () => {
   const [a, b] = await members(2);
   b?.node.start(b.env);
   await serve(a);

@@ -304,7 +304,7 @@ export const CALLS: readonly Call[] = [
       'then, or the `id` comes from another node, there is a snapshot again. The same happens to a client that reads ' +
       'too slowly. So no change is left out unnoticed.\n\nWhile the node reaches no other member, it sends ' +
       '`cut-off` every second: watch at another node then. `contact` says that it reaches one again.\n\nA damaged ' +
-      'value ends a snapshot. With the header `Prefer: handling=lenient`, an event `unreadable` names its `key` instead.',
+      'value ends a snapshot. With the header `Prefer: handling=lenient`, an event `unreadable` names its `key`.',
     query: schemas.WatchQuery,
     answers: { 200: 'A `text/event-stream` that does not end by itself.' },
     problems: ['cut-off', 'stopping', 'healing', 'catching-up', 'internal'],

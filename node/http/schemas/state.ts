@@ -114,7 +114,8 @@ export const EntriesResponse = z.object({
     .array(z.string())
     .optional()
     .describe(
-      'Keys that the page omits, because their values are damaged at this node. Only with the header `Prefer: handling=lenient`; without it, such a page gets 503.',
+      'Keys that the page omits, because their values are damaged at this node. ' +
+        'Only with the header `Prefer: handling=lenient`; without it, such a page gets 503.',
     ),
   ...pageFields,
 });
