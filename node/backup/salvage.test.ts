@@ -82,16 +82,28 @@ it('names the key of a damaged record', async () => {
   expect(stores[0]?.damage).toEqual({ pages: [], keys: ['k150'], entries: 1 });
 });
 
+it('has every value that lies before the place where a file is cut off', async () => {
+  const end = pageOf(whole, 'new 151 ');
+  const before = Array.from({ length: KEYS }, (_, n) => n).filter(
+    (n) => whole.indexOf(valueOf(n)) + 3 * PAGE < end,
+  );
+  const { wrong } = await salvaged(whole.subarray(0, end + 100));
+  expect([before.length > 100, wrong.length > 100]).toEqual([true, true]);
+  expect(before.filter((n) => wrong.includes(`k${n}`))).toEqual([]);
+});
+
 it('keeps a value deleted whose tombstone is lost, or else names it', async () => {
-  const short = Buffer.from(whole.subarray(0, pageOf(whole, 'new 299 ') + 100));
+  const damaged = Buffer.from(whole);
   // Only the tombstone has a context after its key.
-  const at = pageOf(short, 'gone7\0\u0001');
-  short.fill(0, at, at + PAGE);
+  const tombstone = 'gone7\0\u0001';
+  while (damaged.includes(tombstone))
+    damaged.fill(0, pageOf(damaged, tombstone), pageOf(damaged, tombstone) + PAGE);
+  expect(damaged.includes('gone 7 ')).toBe(true);
   // The intact part of the tree shows that the value was removed.
-  expect((await salvaged(short)).salvage.state.hasValue('gone7')).toBe(false);
-  const { salvage } = await salvaged(short.fill(0, 0, 2 * PAGE));
+  expect((await salvaged(damaged)).salvage.state.hasValue('gone7')).toBe(false);
+  const { salvage } = await salvaged(damaged.fill(0, 0, 2 * PAGE));
   expect([salvage.state.hasValue('gone7'), salvage.doubtful.includes('gone7')]).toEqual([true, true]);
-  const both = await salvaged(short, whole);
+  const both = await salvaged(damaged, whole);
   expect([both.wrong, both.salvage.doubtful, both.salvage.state.size()]).toEqual([[], [], KEYS]);
 });
 

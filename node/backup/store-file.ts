@@ -70,8 +70,10 @@ export class StoreFile {
   readonly damage: Damage = { pages: [], keys: [], entries: null };
   readonly #descriptor: number;
   #pageBytes = BLOCK_BYTES;
-  /** ranges of serials, without their ends, about which the tree says nothing */
+  /** ascending ranges of serials, without their ends, about which the tree says nothing */
   readonly #gaps: (readonly [from: number, to: number])[] = [];
+  /** nor does it say anything from this serial on */
+  #knownUntil = Infinity;
   #entries = 0;
   #serialMax = -1;
 
@@ -91,18 +93,18 @@ export class StoreFile {
     const [newest, older] = metas
       .filter((meta) => meta !== null)
       .toSorted((a, b) => b.transaction - a.transaction);
-    if (newest === undefined) return void this.#gaps.push([0, Infinity]);
+    if (newest === undefined) return void (this.#knownUntil = 0);
     this.#pageBytes = newest.pageBytes;
     yield* this.#walk(newest.root, -Infinity, Infinity, 0);
     this.damage.entries = newest.entries >= this.#entries ? newest.entries - this.#entries : null;
-    if (this.damage.entries !== 0 && this.#gaps.length === 0) this.#gaps.push([0, Infinity]);
     // This tree may be the one before the last transaction.
-    if (older?.transaction !== newest.transaction - 1) this.#gaps.push([this.#serialMax + 1, Infinity]);
+    if (older?.transaction !== newest.transaction - 1) this.#knownUntil = this.#serialMax + 1;
+    if (this.damage.entries !== 0 && this.#gaps.length === 0) this.#knownUntil = 0;
   }
 
   /** The records anywhere in the file that may belong into a gap, a window of the file at a time. */
   *strays(): Generator<readonly Found[], void, undefined> {
-    if (this.#gaps.length === 0) return;
+    if (this.#gaps.length === 0 && this.#knownUntil === Infinity) return;
     const outside = this.#outsideGaps();
     for (let start = 0; start < this.bytes; start += WINDOW_BYTES) {
       const window = this.read(start, WINDOW_BYTES + RECORD_BYTES_MAX);
@@ -180,12 +182,24 @@ export class StoreFile {
     for (let number = 0; number * this.#pageBytes < this.bytes; number += 1) {
       const page = this.#page(number, -Infinity, Infinity);
       for (const { key, target, bytes } of page?.isLeaf === true ? page.nodes : []) {
-        if (this.#gaps.some(([from, to]) => from <= key && key < to)) continue;
+        if (this.#isInGap(key)) continue;
         // A stale leaf may point to a page that has been used again.
         if (checkedContent(key, this.read(target, bytes)) !== null) places.add(target + CHECKSUM_BYTES);
       }
     }
     return places;
+  }
+
+  #isInGap(serial: number): boolean {
+    let [low, high] = [0, this.#gaps.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const [from = 0, to = 0] = this.#gaps[middle] ?? [];
+      if (serial < from) high = middle;
+      else if (serial >= to) low = middle + 1;
+      else return true;
+    }
+    return serial >= this.#knownUntil;
   }
 
   /** @returns null unless it is a page of a tree whose keys ascend within this range */

@@ -18,7 +18,8 @@ it.each(['p2p', 'http'])(
     };
     world.runTo(10_000);
     const empty = c.backup();
-    a.write([{ key: 'old', value: '1' }], () => {});
+    // Simulated members sign no admissions, so this is the only trace of c.
+    c.write([{ key: 'old', value: '1' }], () => {});
     for (let n = 0; n < 100; n += 1) write(n);
     c.kill();
     c.restore(empty);
