@@ -21,7 +21,6 @@ import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
 import type { ShutdownState } from '../node/protocol/members/shutdown.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
-import type { Loss } from '../node/protocol/sync/initial-sync.ts';
 import type { VerifiedRecord } from '../node/protocol/state/record.ts';
 import { identityFromSeed, type SigningIdentity } from '../node/protocol/state/signature.ts';
 import type { SharedRecords } from './shared-records.ts';

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { extract } from 'tar';
 import { fixture, frozen } from '../../test/formats/fixtures.ts';
 import { newDirectory } from '../../test/support/directory.ts';
@@ -127,7 +128,7 @@ async function salvaged(...files: readonly Buffer[]) {
   });
   for (const store of stores) await salvage.addStore(store);
   for (const store of stores) await salvage.addStrays(store);
-  const { note, omitted } = readBackup(Buffer.concat(await Array.fromAsync(salvage.backup())));
+  const { note, omitted } = readBackup(await buffer(salvage.backup()));
   expect([note.root, omitted]).toEqual([salvage.state.root(), []]);
   const wrong = Array.from({ length: KEYS }, (_, n) => n).flatMap((n) =>
     salvage.state.get(`k${n}`)?.winner.value === valueOf(n) ? [] : `k${n}`,

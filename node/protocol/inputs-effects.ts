@@ -14,7 +14,6 @@ import type { Before } from './state/pending-changes.ts';
 import type { LogEntry } from './state/log/log-page.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { VersionVector } from './state/version-vector.ts';
-import type { Loss } from './sync/initial-sync.ts';
 import type {
   Mismatch,
   Precondition,
@@ -146,6 +145,14 @@ export interface WriteRequest {
   readonly verdict?: MemberVerdict;
   /** instead of the entries: where this node's audit log ends, see members/audit-end.ts */
   readonly auditEnd?: string;
+}
+
+/** What is known of the time before the store lost records. */
+export interface Loss {
+  /** when the loss was found, ms since the epoch */
+  readonly atMs: number;
+  /** the members that the node had heard by then; null: that list is lost too */
+  readonly members: readonly NodeId[] | null;
 }
 
 export type Input =

@@ -4,6 +4,7 @@ import type { CoreModules, CoreOptions } from './defaults.ts';
 import { needOf } from './gossip/acks.ts';
 import { Gossip } from './gossip/gossip.ts';
 import type { NodeId } from './ids.ts';
+import { certificateKey } from './members/certificate.ts';
 import { Roster } from './members/roster.ts';
 import { Suspicions } from './members/suspicions.ts';
 import { Zones } from './members/zones.ts';
@@ -166,11 +167,12 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     policy,
   );
   const peers = (): Reconciler['peers'] => reconciler.peers;
-  const { operator } = policy;
+  const admissions = () =>
+    policy.operator === null ? [] : replica.live(certificateKey(policy.operator, self));
   const initialSync: InitialSync = new InitialSync({
     step,
     self,
-    operator,
+    admissions,
     replica,
     members,
     refusals,

@@ -6,7 +6,7 @@
 import { messageOf } from '../errors.ts';
 import type { Logger, Lung, Storage } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
-import type { Loss } from '../protocol/sync/initial-sync.ts';
+import type { Loss } from '../protocol/inputs-effects.ts';
 import type { Discovery } from './discovery.ts';
 import type { Driver } from './driver.ts';
 import type { Intake } from './intake.ts';

@@ -20,7 +20,7 @@ import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
-import type { Loss } from '../protocol/sync/initial-sync.ts';
+import type { Loss } from '../protocol/inputs-effects.ts';
 import { flushDirectory } from '../system/files.ts';
 import { FILE_NAME } from './lmdb-environment.ts';
 

@@ -174,7 +174,7 @@ it('a running node with a bad page lists, watches and backs up the rest, and nam
   zeroPageOf(a, 1_250);
 
   const list = await aethel(a, 'list', '--json');
-  const omitted = list.stderr.match(/key-\d+/g) ?? [];
+  const omitted: readonly string[] = list.stderr.match(/key-\d+/g) ?? [];
   expect([list.code, omitted.includes('key-1250'), omitted.length < 4]).toEqual([7, true, true]);
   expect(list.stdout.trim().split('\n')).toHaveLength(2_000 - omitted.length);
   expect((await aethel(a, 'list', '--keys')).stdout.trim().split('\n')).toHaveLength(2_000);

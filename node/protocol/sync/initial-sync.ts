@@ -8,9 +8,8 @@
  * A node whose store lost records is healing. It can catch up only with a member that knew it before the loss, because
  * any other one may never have had those records (ADR 19).
  */
-import type { Beacon } from '../inputs-effects.ts';
+import type { Beacon, Loss } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
-import { certificateKey } from '../members/certificate.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { isReserved } from '../state/reserved.ts';
@@ -22,18 +21,11 @@ import type { PeerSyncState } from './peer-state.ts';
 /** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
 export type InitialSyncState = 'running' | 'alone' | 'done';
 
-/** What is known of the time before the store lost records. */
-export interface Loss {
-  /** when the loss was found, ms since the epoch */
-  readonly atMs: number;
-  /** the members that the node had heard by then; null: that list is lost too */
-  readonly members: readonly NodeId[] | null;
-}
-
 export interface InitialSyncModules {
   readonly step: Step;
   readonly self: NodeId;
-  readonly operator: NodeId | null;
+  /** the operator's certificates for this node */
+  readonly admissions: () => readonly SignedRecord[];
   readonly replica: Replica;
   readonly members: { readonly counting: number; readonly size: number; counts(id: NodeId): boolean };
   readonly refusals: { readonly lacksSpace: boolean };
@@ -176,10 +168,9 @@ export class InitialSync {
    * any record of its own will do. Under an operator it may never have signed one, but it was admitted.
    */
   #showsOurPast(fetched: VersionVector, { atMs }: Loss): boolean {
-    const { self, operator, replica } = this.#modules;
+    const { self, admissions, replica } = this.#modules;
     if (replica.vector.last(self) > 0 && fetched.last(self) > 0) return true;
-    const admissions = operator === null ? [] : replica.live(certificateKey(operator, self));
-    return admissions.some(({ dot, stamp }) => stamp.wallMs < atMs && fetched.has(dot));
+    return admissions().some(({ dot, stamp }) => stamp.wallMs < atMs && fetched.has(dot));
   }
 
   #withoutMembers(): InitialSyncState {
