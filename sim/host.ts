@@ -8,6 +8,7 @@ import type {
   Beacon,
   Effect,
   Input,
+  Loss,
   Precondition,
   TimerName,
   WriteEntry,

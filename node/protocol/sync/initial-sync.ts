@@ -56,6 +56,8 @@ interface Source {
   /** the fewest values that we have had since we reached the target */
   ownValues: number;
   isFetched: boolean;
+  /** it has been healing ever since we first heard it, so we have never seen what it lost */
+  isLostToUs: boolean;
   /** it knows of a node that it does not hear */
   isWaiting: boolean;
 }
@@ -115,11 +117,13 @@ export class InitialSync {
     if (this.#state === 'done') return;
     const hasCaughtUp = !isCatchingUp && !isHealing;
     const source = this.#sources.get(id);
-    if (source?.hasCaughtUp === hasCaughtUp) source.isWaiting = isWaiting;
+    const isLostToUs = isHealing && source?.isLostToUs !== false;
+    if (source?.hasCaughtUp === hasCaughtUp) Object.assign(source, { isWaiting, isLostToUs });
     else
       this.#sources.set(id, {
         hasCaughtUp,
         isWaiting,
+        isLostToUs,
         records,
         target: null,
         ownValues: Infinity,
@@ -188,7 +192,7 @@ export class InitialSync {
     const fetched = heard.filter((peer) => this.#isFetched(peer));
     if (fetched.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
     // Empty nodes beside a damaged one are no new cluster.
-    if (this.#start.isEmpty && heard.some(({ isHealing }) => isHealing)) return false;
+    if (this.#start.isEmpty && heard.some(({ id }) => this.#sources.get(id)?.isLostToUs)) return false;
     const hasAll = fetched.length === heard.length;
     if (!this.#start.isReturning && this.#missesSource()) return false;
     if (hasAll && !this.#isWaiting && !heard.some(({ id }) => this.#sources.get(id)?.isWaiting))
