@@ -31,7 +31,7 @@ const refused = (what: 'peer' | 'record' | 'message', peer: NodeId | null) => (p
 /** What brings each condition about. The test repeats it every 5 s. */
 const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   stopping: ({ driver }) => set(driver, { takesWrites: false }),
-  healing: ({ storeRepair }) => set(storeRepair, { reason: 'records are lost' }),
+  healing: ({ core }) => set(core, { isHealing: true }),
   store: ({ driver }) => set(driver, { failure: new Error('EIO') }),
   identity: ({ core }) => set(core, { retirement: 'a copy runs' }),
   members: members({ isMember: false }),
@@ -42,7 +42,9 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   store_quota: ({ core }) => set(core.usage().store, { bytes: 99 }),
   disk: ({ reserve }) => set(reserve, { isNearlyFull: true }),
   missing_records: ({ core }) => set(core.usage(), { isShort: true }),
-  damaged_values: ({ core }) => set(core, { damagedValues: 1 }),
+  damaged_values: ({ core }) => set(core.damagedValues, { unreachable: 1 }),
+  store_set_aside: (parts) => set(parts, { setAside: ['.'] }),
+  member_healing: ({ core }) => set(core.peers()[0], { isHealing: true }),
   threads: failing('verifier'),
   certificate_expiring: certificate(1.5 * DAY_MS),
   certificate_invalid: certificate(-DAY_MS),
@@ -224,9 +226,10 @@ function healthy(clock: HandClock) {
       value;
   const alive = { state: 'alive' };
   return {
-    config: { latticeNodes: ['http://peer'] },
+    config: { latticeNodes: ['http://peer'], stateDir: 'state' },
     core: {
       retirement: null,
+      damagedValues: { lost: 0, unreachable: 0 },
       initialSync: 'done',
       state: { root: always('root') },
       members: always({ isMember: true, counted: 2, reachable: 2, majority: 2, suspects: [] }),
@@ -242,7 +245,7 @@ function healthy(clock: HandClock) {
     lungs: { http: { answering: [PEER], proxiesInUse: always([]) } },
     settings: { config: { certificates: [] }, unapplied: [] },
     incidents: new Incidents(clock),
-    storeRepair: {},
+    setAside: [],
     stateWatch: {},
     leaving: {},
     reserve: {},

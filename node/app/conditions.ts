@@ -75,7 +75,7 @@ function reasonsOf({ config, core, driver, loss, leaving, stateWatch }: CheckedP
           : 'waiting for a member that knew it';
         return `healing: this node has lost records (${summaryOf(loss?.lost ?? [])}); ${others}`;
       },
-      remedy:
+      remedy: () =>
         `Start a sound member from before the loss; new nodes do not help. If there is none: ${SALVAGE}. To go on ` +
         `without the records instead, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart.`,
     },

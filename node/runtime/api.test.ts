@@ -10,7 +10,6 @@ it('refuses a request after 2 s of catch-up by the clock, however long the turns
   };
   const modules = {
     core: { initialSync: 'running' },
-    storeRepair: { assertOver: () => undefined },
     clock: { after, monotonicMs: () => now },
   };
   await expect(new Api(modules as unknown as ApiModules).caughtUp('all')).rejects.toThrow(
