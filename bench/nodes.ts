@@ -34,6 +34,13 @@ interface NodeOptions {
   readonly env?: Readonly<Record<string, string>>;
   /** the group id of its process */
   readonly gid?: number;
+  /** gives its process a session of its own */
+  readonly detached?: boolean;
+}
+
+export interface ClusterOptions extends Pick<NodeOptions, 'detached'> {
+  /** the lung that carries; for HTTP, P2P is switched off. Default: P2P */
+  readonly lung?: 'P2P' | 'HTTP';
 }
 
 /** The keys and values of `writeRecords`, in bytes. */
@@ -48,11 +55,12 @@ const REQUEST_LIMIT_MS = 30_000;
 /** The most that the API takes in one request. */
 const BATCH_RECORDS = 1_000;
 
-/** Starts a cluster, and waits until every node has all its P2P links. */
+/** Starts a cluster, and waits until every node has all its links. */
 export async function startNodes(
   build: Build,
   count: number,
   sandbox: Sandbox,
+  { lung = 'P2P', detached = false }: ClusterOptions = {},
 ): Promise<readonly { readonly ports: Ports; readonly child: ChildProcess }[]> {
   const all = await reservePorts(count);
   const nodes = all.map((ports) => {
@@ -60,17 +68,17 @@ export async function startNodes(
       ports,
       seeds: all.filter((other) => other !== ports),
       directory: sandbox.newDirectory('node'),
+      env: { AETHEL_P2P_ENABLED: String(lung === 'P2P') },
+      detached,
     };
     return { ...options, child: spawnNode(build, options, sandbox), client: clientOf(urlOf(ports)) };
   });
   const isLinked = async ({ client, child, directory }: (typeof nodes)[number]): Promise<boolean> => {
     assertRunning(child, directory);
     const status = await client.status().catch(() => null);
-    return (
-      status?.started === true &&
-      (count === 1 || status.sync_mode === 'P2P') &&
-      isLinkedWithAll(status, count)
-    );
+    if (status === null || (count > 1 && status.sync_mode !== lung)) return false;
+    if (lung === 'P2P') return status.started && isLinkedWithAll(status, count);
+    return status.peers.filter(({ http }) => http.state === 'alive').length === count - 1;
   };
   try {
     const areLinked = async (): Promise<true | null> =>
@@ -90,11 +98,12 @@ export async function reservePorts(nodes: number): Promise<readonly Ports[]> {
 
 /** Does not wait for the node. */
 export function spawnNode(build: Build, options: NodeOptions, sandbox: Sandbox): ChildProcess {
-  const { ports, seeds, directory, env, gid } = options;
+  const { ports, seeds, directory, env, gid, detached } = options;
   const [executable, ...flags] = build.command;
   const log = openSync(join(directory, LOG_FILE), 'a');
   const child = spawn(executable, [...flags, build.program], {
     gid,
+    detached,
     cwd: directory,
     env: {
       ...build.env,

@@ -29,8 +29,14 @@ export interface Etcd extends Contender {
   statuses(): Promise<readonly Status[]>;
 }
 
-/** @param proxy is called with each member's peer port in turn, and returns the port that the others must dial */
-export async function startEtcd(sandbox: Sandbox, proxy?: (port: number) => Promise<number>): Promise<Etcd> {
+interface EtcdOptions {
+  /** is called with each member's peer port in turn, and returns the port that the others must dial */
+  readonly proxy?: (port: number) => Promise<number>;
+  /** gives each member a session of its own */
+  readonly detached?: boolean;
+}
+
+export async function startEtcd(sandbox: Sandbox, { proxy, detached }: EtcdOptions = {}): Promise<Etcd> {
   const ports = await freePorts(2 * SERVERS);
   const [clientPorts, peerPorts] = [ports.slice(0, SERVERS), ports.slice(SERVERS)];
   const dialled: number[] = [];
@@ -48,7 +54,7 @@ export async function startEtcd(sandbox: Sandbox, proxy?: (port: number) => Prom
       logger: 'zap',
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
-    return sandbox.adopt(spawn('etcd', args, { stdio: 'ignore' }));
+    return sandbox.adopt(spawn('etcd', args, { stdio: 'ignore', detached }));
   });
   const pools = clientPorts.map((port) => new HttpPool(port));
   const post = async (server: number, path: string, body: string): Promise<string> =>

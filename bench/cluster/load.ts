@@ -1,11 +1,16 @@
 /** Two kinds of load: clients that wait for each answer, and writes at a fixed rate that do not wait for answers. */
 import { setTimeout as pause } from 'node:timers/promises';
+import { quantile } from '../../chaos/checkers/quantile.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { cpuMsOf } from '../proc.ts';
 import type { Contender } from './contender.ts';
 
 const CONVERGE_LIMIT_MS = 30_000;
 const POLL_EVERY_MS = 20;
+/** Polling for a write loads the servers, so only every sixth is tracked. Six is coprime to the number of servers. */
+const TRACK_EVERY = 6;
+/** A reader pauses for this share of the write's age, so that it does not flood a slow server. */
+const READ_PAUSE_SHARE = 0.1;
 
 let keys = 0;
 
@@ -63,6 +68,54 @@ export async function pace(write: () => void, everyMs: number, ms: number): Prom
     await pause(Math.max(0, next - performance.now()));
     write();
   }
+}
+
+/** Like `pace`, but then waits for all writes. @param write gets its number, from 0. @throws if one of them failed */
+export async function openLoop(
+  write: (count: number) => Promise<void>,
+  everyMs: number,
+  ms: number,
+): Promise<void> {
+  const writes: Promise<void>[] = [];
+  const start = (): void => {
+    const written = write(writes.length);
+    // Its failure is thrown below, and must not end the process before.
+    written.catch(() => undefined);
+    writes.push(written);
+  };
+  await pace(start, everyMs, ms);
+  await Promise.all(writes);
+}
+
+/**
+ * The median time from sending a write to one server until it is readable on all, in an open loop.
+ *
+ * @param serverOf where the write with that number goes
+ */
+export async function readableMs(
+  contender: Contender,
+  serverOf: (count: number) => number,
+  everyMs: number,
+  ms: number,
+): Promise<number> {
+  const timesMs: number[] = [];
+  const write = async (count: number): Promise<void> => {
+    const [key, sentAt] = [newKey(), performance.now()];
+    const untilOn = async (server: number): Promise<void> => {
+      while (!(await contender.has(server, key))) {
+        const ageMs = performance.now() - sentAt;
+        if (ageMs > CONVERGE_LIMIT_MS)
+          throw new Error(`${contender.name}: a write did not reach all servers`);
+        await pause(READ_PAUSE_SHARE * ageMs);
+      }
+    };
+    await contender.put(serverOf(count), key);
+    if (count % TRACK_EVERY !== 0) return;
+    await Promise.all(contender.servers.map((_, server) => untilOn(server)));
+    timesMs.push(performance.now() - sentAt);
+  };
+  await openLoop(write, everyMs, ms);
+  return quantile(timesMs, 0.5);
 }
 
 export async function untilConverged(contender: Contender): Promise<void> {

@@ -5,20 +5,16 @@ import { quantile } from '../../chaos/checkers/quantile.ts';
 import { residentBytesOf } from '../proc.ts';
 import { memberOf, SERVERS, type Contender } from './contender.ts';
 import type { Sample } from './metrics.ts';
-import { cpuOf, drive, newKey, pace, untilConverged } from './load.ts';
+import { cpuOf, drive, newKey, pace, readableMs, untilConverged } from './load.ts';
 
 const CLIENTS = 64;
 const LOAD_MS = 2_000;
-/** V8 compiles the code of our nodes while it runs; until then, a write costs them several times as much. */
-const WARM_MS = 8_000;
+const OVERWRITE_WARM_MS = 8_000;
 const ONE_CLIENT_MS = 1_000;
-const READ_EVERY_MS = 1;
 /** In all, 100 writes a second. */
 const WRITE_EVERY_MS = 10;
 /** To each of the four others: 200 writes a second in all. */
 const OUTAGE_WRITE_EVERY_MS = 20;
-/** Polling for a write loads the servers, so only every fifth write is tracked. */
-const TRACK_EVERY = 5;
 const FEW_KEYS = 1_000;
 const OVERWRITTEN_KEYS = 5_000;
 /** In the first half of this time, our nodes slow their heartbeats and V8 shrinks their heaps. */
@@ -48,7 +44,10 @@ export async function idle(contenders: readonly Contender[], ms = IDLE_MS): Prom
 }
 
 /** 64 clients of one server: the leader, where there is one. */
-export async function oneNode(contender: Contender, ms = LOAD_MS): Promise<Sample> {
+export async function oneNode(
+  contender: Contender,
+  ms = LOAD_MS,
+): Promise<Sample & { readonly oneNode: number }> {
   const leader = await contender.leader();
   const { writes, seconds, convergedSeconds, cpuMs } = await drive(
     contender,
@@ -68,19 +67,18 @@ export async function overwrite(contender: Contender): Promise<Sample> {
   const servers = Array.from({ length: CLIENTS }, () => leader);
   let count = 0;
   const nextKey = (): string => `account-${count < OVERWRITTEN_KEYS ? count++ : randomInt(OVERWRITTEN_KEYS)}`;
-  await drive(contender, servers, WARM_MS, nextKey);
+  await drive(contender, servers, OVERWRITE_WARM_MS, nextKey);
   const { writes, seconds, cpuMs } = await drive(contender, servers, 2 * LOAD_MS, nextKey);
   return { overwrite: writes / seconds, overwriteCpuUs: (1_000 * cpuMs) / writes };
 }
 
 const SPREAD = Array.from({ length: CLIENTS }, (_, i) => i % SERVERS);
 
-export async function warmUp(contender: Contender, ms = WARM_MS): Promise<void> {
-  await drive(contender, SPREAD, ms);
-}
-
 /** 64 clients, spread over all servers. */
-export async function spread(contender: Contender, ms = LOAD_MS): Promise<Sample> {
+export async function spread(
+  contender: Contender,
+  ms = LOAD_MS,
+): Promise<Sample & { readonly spread: number }> {
   const { writes, seconds, convergedSeconds, cpuMs } = await drive(contender, SPREAD, ms);
   return {
     spread: writes / seconds,
@@ -97,26 +95,7 @@ export async function oneClient(contender: Contender): Promise<Sample> {
 /** Measures the time from sending a write to one server until it is readable on all. */
 export async function readable(contender: Contender): Promise<Sample> {
   const leader = await contender.leader();
-  const seen: Promise<number>[] = [];
-  const isOn = async (server: number, key: string): Promise<void> => {
-    while (!(await contender.has(server, key))) await pause(READ_EVERY_MS);
-  };
-  const follow = async (key: string): Promise<number> => {
-    const sentAt = performance.now();
-    await contender.put(leader, key);
-    await Promise.all(contender.servers.map((_, server) => isOn(server, key)));
-    return performance.now() - sentAt;
-  };
-  let count = 0;
-  const others: Promise<void>[] = [];
-  const write = (): void => {
-    count += 1;
-    if (count % TRACK_EVERY === 0) seen.push(follow(newKey()));
-    else others.push(contender.put(leader, newKey()));
-  };
-  await pace(write, WRITE_EVERY_MS, LOAD_MS);
-  await Promise.all(others);
-  return { readable: quantile(await Promise.all(seen), 0.5) };
+  return { readable: await readableMs(contender, () => leader, WRITE_EVERY_MS, LOAD_MS) };
 }
 
 /**

@@ -5,6 +5,8 @@ import type { Contender } from './contender.ts';
 export const METRICS = {
   idlePercent: { name: 'processor time of an idle node', unit: '% of a core' },
   memoryMb: { name: 'memory of an idle node with 1,000 keys', unit: 'MB' },
+  oneNodeCold: { name: 'cold: writes through one node, 64 clients', unit: '1/s' },
+  spreadCold: { name: 'cold: writes spread over all five, 64 clients', unit: '1/s' },
   oneNode: { name: 'writes through one node, 64 clients', unit: '1/s' },
   oneNodeConverged: { name: '… until all five hold them', unit: '1/s' },
   oneNodeCpuUs: { name: '… processor time of all five, per write', unit: 'µs' },
@@ -39,9 +41,12 @@ export class Samples {
       const value = this.#medianOf(ours, key);
       if (value === null) return [];
       const theirs = other && this.#medianOf(other, key);
-      if (other === null || theirs === null) return [{ ...METRICS[key], value }];
       return [
-        { ...METRICS[key], value, reference: { name: other.name, value: theirs, ratio: value / theirs } },
+        rowOf(
+          METRICS[key],
+          value,
+          other === null || theirs === null ? null : { name: other.name, value: theirs },
+        ),
       ];
     });
   }
@@ -51,4 +56,13 @@ export class Samples {
     const values = (this.#samples.get(contender) ?? []).flatMap((sample) => sample[key] ?? []);
     return values.length === 0 ? null : median(values);
   }
+}
+
+/** @param other the same measure of another system, if there is one */
+export function rowOf(
+  metric: Pick<Row, 'name' | 'unit'>,
+  value: number,
+  other: { readonly name: string; readonly value: number } | null,
+): Row {
+  return { ...metric, value, ...(other && { reference: { ...other, ratio: value / other.value } }) };
 }

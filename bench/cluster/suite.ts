@@ -4,15 +4,18 @@
  */
 import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
+import type { Build } from '../nodes.ts';
 import { onlyOption, type Context, type Row, type Suite } from '../suite.ts';
 import { startAethel } from './aethel.ts';
 import { etcdVersion, startEtcd } from './etcd.ts';
-import { idle, oneClient, oneNode, outage, overwrite, readable, spread, warmUp } from './measures.ts';
+import { light } from './light.ts';
+import { idle, oneClient, oneNode, outage, overwrite, readable, spread } from './measures.ts';
 import { Samples } from './metrics.ts';
+import { warmUp } from './warm-up.ts';
 
 /** Measured by turns, round after round. */
 const IN_ROUNDS = { 'one-node': oneNode, spread, 'one-client': oneClient, readable } as const;
-const MEASURES = ['idle', ...Object.keys(IN_ROUNDS), 'overwrite', 'outage'];
+const MEASURES = ['light', 'idle', ...Object.keys(IN_ROUNDS), 'overwrite', 'outage'];
 /** These also run with `w=majority`, to match etcd's guarantee. The others do not depend on `w`. */
 const WITH_MAJORITY: readonly string[] = ['one-node', 'spread', 'one-client'];
 
@@ -31,12 +34,27 @@ export const cluster: Suite<Options> = {
   run,
 };
 
-async function run({ rounds, only }: Options, { sandbox, progress }: Context): Promise<readonly Row[]> {
-  progress('starting the clusters');
-  const [ours, majority] = await startAethel(await buildNode(sandbox), sandbox);
+async function run(options: Options, context: Context): Promise<readonly Row[]> {
   const version = etcdVersion();
   console.log(version ?? 'etcd is not installed and is left out');
-  const etcd = version === null ? null : await startEtcd(sandbox);
+  context.progress('building the node');
+  const build = await buildNode(context.sandbox);
+  const hasEtcd = version !== null;
+  // The light load comes first, while no other cluster runs.
+  const lightRows = options.only.includes('light') ? await light(build, hasEtcd, context) : [];
+  if (options.only.every((name) => name === 'light')) return lightRows;
+  return [...(await sideBySide(build, hasEtcd, options, context)), ...lightRows];
+}
+
+async function sideBySide(
+  build: Build,
+  hasEtcd: boolean,
+  { rounds, only }: Options,
+  { sandbox, progress }: Context,
+): Promise<readonly Row[]> {
+  progress('starting the clusters');
+  const [ours, majority] = await startAethel(build, sandbox);
+  const etcd = hasEtcd ? await startEtcd(sandbox) : null;
   const contenders = etcd === null ? [ours] : [ours, etcd];
   const samples = new Samples();
   try {
@@ -46,9 +64,10 @@ async function run({ rounds, only }: Options, { sandbox, progress }: Context): P
       contenders.forEach((contender, i) => samples.add(contender, measured[i] ?? {}));
     }
     const inRounds = Object.entries(IN_ROUNDS).filter(([name]) => only.includes(name));
-    if (inRounds.length > 0) {
-      progress('warming up');
-      for (const contender of contenders) await warmUp(contender);
+    if (inRounds.length > 0 || only.includes('overwrite')) {
+      // Ours come last, so that they do not cool down while etcd runs.
+      for (const contender of contenders.toReversed())
+        samples.add(contender, await warmUp(contender, progress));
     }
     for (let round = 1; round <= rounds; round += 1) {
       for (const [name, measure] of inRounds) {

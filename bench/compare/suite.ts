@@ -6,7 +6,7 @@ import { Option } from 'commander';
 import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { startAethel } from '../cluster/aethel.ts';
-import { idle, oneNode, spread, warmUp } from '../cluster/measures.ts';
+import { idle, oneNode, spread } from '../cluster/measures.ts';
 import { METRICS } from '../cluster/metrics.ts';
 import { withObservedCluster, type ObservedCluster } from '../failover/observed-cluster.ts';
 import { problemsOf, timesOf } from '../failover/report.ts';
@@ -93,7 +93,7 @@ async function compareLoad(
           : [];
         const loaded = await byTurns(pair, async (side) => {
           if (!only.includes('writes')) return {};
-          await warmUp(clusters[side], WARM_UP_FACTOR * ms);
+          await spread(clusters[side], WARM_UP_FACTOR * ms);
           return { ...(await oneNode(clusters[side], ms)), ...(await spread(clusters[side], ms)) };
         });
         return { new: { ...idleNew, ...loaded.new }, old: { ...idleOld, ...loaded.old } };

@@ -75,7 +75,10 @@ async function partition(build: Build, sandbox: Sandbox, options: Options): Prom
   const etcdLinks = new EtcdLinks();
   try {
     const sites = await startSites(urls, sandbox);
-    const etcd = await openEtcdBank(await startEtcd(sandbox, (port) => etcdLinks.add(port)), signal);
+    const etcd = await openEtcdBank(
+      await startEtcd(sandbox, { proxy: (port) => etcdLinks.add(port) }),
+      signal,
+    );
     const areLinked = async (): Promise<boolean> =>
       (await Promise.all(clients.map((one) => one.status()))).every((one) => isLinkedWithAll(one, SERVERS));
     await until('the nodes are linked', areLinked, signal);

@@ -13,8 +13,10 @@ const spin = () => {
 };
 spin();`;
 
-export function spawnBusy(ms: number): ChildProcess {
+/** @param detached gives it a session of its own */
+export function spawnBusy(ms: number, { detached = false } = {}): ChildProcess {
   return spawn(process.execPath, ['-e', PROGRAM, String(ms)], {
+    detached,
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
   });
 }
