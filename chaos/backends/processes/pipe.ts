@@ -73,7 +73,11 @@ export class Pipe {
   resume(): void {
     if (this.#silence === null) return;
     this.#silence = null;
-    if (this.#far === null && !this.#near.destroyed) this.connect();
+    if (this.#far === null) {
+      // A kernel never completes a dial that was given up. Here that shows as a close, or as a half-close.
+      if (!this.#near.readable) return this.destroy();
+      this.connect();
+    }
     for (const lane of [this.#toTarget, this.#toDialler]) {
       const { kept } = lane;
       lane.kept = [];

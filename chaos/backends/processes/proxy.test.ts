@@ -89,6 +89,21 @@ describe('a proxy', () => {
     expect(line.accepted).toHaveLength(0);
   });
 
+  it('never connects a dial that was abandoned during the cut, but one that still waits', async () => {
+    line.proxy.impose(CUT);
+    const [mute, talking] = [await line.dial(), await line.dial()];
+    mute.socket.destroy();
+    talking.socket.write('old', () => talking.socket.destroy());
+    await once(talking.socket, 'close');
+    const waiting = await line.dial();
+    waiting.socket.write('new');
+    await eventually(() => line.proxy.counts.bytes === 6);
+    line.proxy.lift(CUT);
+    // Dials are connected in their order, so the abandoned ones would have come first.
+    await eventually(() => waiting.heard() === 'new');
+    expect(line.accepted).toHaveLength(1);
+  });
+
   it('tells nobody during the cut that the other side has closed', async () => {
     const { socket, heard } = await line.dial();
     socket.write('a');
