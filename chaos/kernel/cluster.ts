@@ -17,7 +17,10 @@ export type FreezeHow = 'sigstop' | 'cgroup';
 
 export interface ClusterNode {
   readonly name: string;
-  /** Base URL of the node's HTTP API as seen from here. A restart may change it: do not cache it. */
+  /**
+   * Base URL of the node's HTTP API as seen from here. A restart may change it: do not cache it. Reading it never
+   * throws; while the node does not run, nothing answers there.
+   */
   readonly url: string;
   readonly state: NodeState;
   /** Starts a stopped node on the state it had; resolves when it serves. Throws NodeStartError. */

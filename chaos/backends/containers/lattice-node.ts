@@ -25,6 +25,8 @@ export interface LatticeModules extends NodeModules {
   readonly isAdopted: boolean;
 }
 
+/** The URL of a node that does not run. Its last one will not do: the engine may give that to another node. */
+const NOWHERE = 'http://127.0.0.1:1';
 const ABANDONED = 'it was given up';
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
@@ -46,7 +48,7 @@ export class LatticeNode extends ContainerNode implements LabNode {
   }
 
   get url(): string {
-    if (!this.isUp) throw new Error(`${this.name} has no address: it does not run`);
+    if (!this.isUp) return NOWHERE;
     const { host, port } = this.#lattice.isAdopted
       ? { host: this.address, port: HTTP_PORT }
       : this.endpoint('http');

@@ -52,7 +52,7 @@ class FakeNode implements RuledNode {
 
   /** As of a node in a container: one that does not run has none. */
   get sidecar(): Sidecar {
-    if (this.state === 'stopped') throw new Error(`${this.name} has no address: it does not run`);
+    if (this.state === 'stopped') throw new Error(`${this.name} does not run`);
     return this.#sidecar;
   }
 

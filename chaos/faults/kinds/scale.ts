@@ -40,7 +40,6 @@ function scaled(to: number, cluster: Scalable): StepFault {
   const leaving = cluster.nodes.slice(to);
   const counted = async (wanted: number): Promise<readonly Check[]> => {
     const running = await Promise.all(
-      // A node that does not run has no address to ask.
       cluster.nodes.map(async (node) => node.state === 'running' && (await answers(node.url))),
     );
     const count = running.filter(Boolean).length;

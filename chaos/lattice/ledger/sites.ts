@@ -270,11 +270,6 @@ export class LedgerProcess {
 }
 
 function addressOf(node: Pick<ClusterNode, 'url'>): { readonly host: string; readonly port: number } {
-  try {
-    const { hostname: host, port } = new URL(node.url);
-    return { host, port: Number(port) };
-  } catch {
-    // A stopped container has no address. Nothing listens at this one.
-    return { host: '127.0.0.1', port: 1 };
-  }
+  const { hostname: host, port } = new URL(node.url);
+  return { host, port: Number(port) };
 }
