@@ -14,6 +14,8 @@ const PROBLEMS = {
   'id-reused': 409,
   internal: 500,
   starting: 503,
+  incomplete: 503,
+  'wrong-genesis': 503,
 } as const;
 
 const Query = z.strictObject({ wait_ms: z.coerce.number().int().min(0).max(30_000).default(5_000) });
@@ -37,18 +39,18 @@ export function ledgerApp(
   app.get('/health', (_request, response) => {
     response
       .status(service.status === 'serving' ? 200 : 503)
-      .json({ site: site.name, status: service.status });
+      .json({ site: site.name, status: service.status, reason: service.refusal?.reason });
   });
 
   app.use((request, response, next) => {
+    const { refusal } = service;
     if (!timingSafeEqual(hash('sha256', request.headers.authorization ?? '', 'buffer'), expected))
       sendProblem(
         response.set('WWW-Authenticate', 'Bearer'),
         'unauthorized',
         'Send the token of the ledger.',
       );
-    else if (service.status === 'starting')
-      sendProblem(response, 'starting', 'The site is reading the chains.');
+    else if (refusal !== null) sendProblem(response, refusal.status, refusal.reason);
     else next();
   });
 

@@ -42,6 +42,15 @@ export class Keys {
     return { ...opened.body, hash: hash('sha256', opened.payload) };
   }
 
+  /** Whether the value is a first entry that one of our sites' keys has signed, under whatever genesis it names. */
+  beginsChain(value: unknown): boolean {
+    const { payload = '', signature = '' } = Signed.safeParse(value).data ?? {};
+    const body = EntryBody.safeParse(jsonIn(payload)).data;
+    if (body === undefined) return false;
+    const bytes = this.#bytesOf('entry', payload, body.previous);
+    return [...this.#keys.values()].some((key) => verify(null, bytes, key, Buffer.from(signature, 'base64')));
+  }
+
   /** @returns null unless the value is a receipt that a site of this ledger has signed */
   openReceipt(value: unknown): ReceiptBody | null {
     return this.#open('receipt', value, ReceiptBody, ({ signer }) => signer)?.body ?? null;
@@ -57,8 +66,8 @@ export class Keys {
       : null;
   }
 
-  #bytesOf(kind: Kind, payload: string): Buffer {
-    return Buffer.from(`aethel/ledger/v1/${kind}\n${this.genesisHash}\n${payload}`);
+  #bytesOf(kind: Kind, payload: string, genesisHash = this.genesisHash): Buffer {
+    return Buffer.from(`aethel/ledger/v1/${kind}\n${genesisHash}\n${payload}`);
   }
 }
 

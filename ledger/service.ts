@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Logger } from 'winston';
 import { LatticeError } from '../client/index.ts';
-import { SEQUENCE_MAX, type Chains } from './chains.ts';
+import { SEQUENCE_MAX, SLOTS_PER_SCAN, type Chains } from './chains.ts';
 import { Books, type Decision } from './core/books.ts';
 import type { EntryBody, Genesis, Transfer } from './core/schema.ts';
 import { Site, type Input } from './core/site.ts';
@@ -18,16 +18,25 @@ export interface ServiceModules {
 }
 
 /**
- *     starting   it reads the chains
- *     paused     a witness is down, or lacks the last entry
- *     forked     its next slot holds rival entries; an operator must choose
- *     faulty     its own chain breaks the rules
+ *     starting        it reads the chains
+ *     paused          a witness is down, or lacks the last entry
+ *     forked          its next slot holds rival entries; an operator must choose
+ *     faulty          its own chain breaks the rules
+ *     incomplete      an entry is missing: of its own chain, or at the start of any chain
+ *     wrong-genesis   its sites have written entries under another genesis
  */
-export type Status = 'starting' | 'serving' | 'paused' | 'forked' | 'faulty';
+export type Status = 'starting' | 'serving' | 'paused' | 'forked' | 'faulty' | 'incomplete' | 'wrong-genesis';
+
+/** Why a site answers no call: its books may lack payments. */
+export interface Refusal {
+  readonly status: Extract<Status, 'starting' | 'incomplete' | 'wrong-genesis'>;
+  readonly reason: string;
+}
 
 /** With `SILENT_READS_MAX`, a silent peer is unreachable after 3 to 4 s. */
 const READ_EVERY_MS = 100;
 const HEARTBEAT_EVERY_MS = 1_000;
+const SCAN_EVERY_MS = 2_000;
 /** An append usually takes 20 to 100 ms. */
 const PAUSED_AFTER_MS = 2_000;
 
@@ -44,6 +53,13 @@ export class Service {
   /** the last error of the lattice since the last append */
   #trouble: string | null = null;
   #logged = '';
+  /** by site: the entry after its head, if the last read showed it to be missing */
+  #gaps = new Map<string, number>();
+  /** an entry of our chain that we have applied, and that has been deleted since */
+  #deleted: number | null = null;
+  /** the prefix of a chain under another genesis */
+  #otherChain: string | null = null;
+  #scan = { from: 1, dueAt: 0 };
 
   constructor(modules: ServiceModules, genesis: Genesis, site: string) {
     this.#modules = modules;
@@ -51,7 +67,25 @@ export class Service {
     this.site = new Site(site, this.books);
   }
 
+  /** A gap in another chain does not stop a site that has started. A cut can leave one, and our share is unaffected. */
+  get refusal(): Refusal | null {
+    if (this.#otherChain !== null) {
+      const reason = `genesis.json has changed, but entries exist under ${this.#otherChain}. Put the original back.`;
+      return { status: 'wrong-genesis', reason };
+    }
+    const gaps = new Map(this.#gaps);
+    if (this.#deleted !== null) gaps.set(this.site.name, this.#deleted);
+    for (const [site, sequence] of gaps) {
+      if (this.#hasStarted && site !== this.site.name) continue;
+      const reason = `Entry ${sequence} of ${site} is missing. If it does not arrive, restore it from an export.`;
+      return { status: 'incomplete', reason };
+    }
+    return this.#hasStarted ? null : { status: 'starting', reason: 'The site is reading the chains.' };
+  }
+
   get status(): Status {
+    const { refusal } = this;
+    if (refusal !== null && refusal.status !== 'starting') return refusal.status;
     if (this.site.replica.violations.has(this.site.name)) return 'faulty';
     if (this.site.isForked) return 'forked';
     if (!this.#hasStarted) return 'starting';
@@ -107,7 +141,9 @@ export class Service {
     for (;;) {
       const before = applied();
       try {
+        if (performance.now() >= this.#scan.dueAt) await this.#scanLattice();
         let hasUnread = false;
+        const gaps = new Map<string, number>();
         for (const name of books.sites.filter((one) => !site.replica.violations.has(one))) {
           // A chain that waits for another one needs only its heartbeat, which lies behind all entries.
           const isWaiting = site.replica.waiting.has(name);
@@ -116,11 +152,12 @@ export class Service {
             isWaiting ? SEQUENCE_MAX : books.headOf(name).sequence + 1,
           );
           this.#step(read);
+          if (read.missing !== undefined) gaps.set(name, read.missing);
           hasUnread ||= isWaiting || read.heartbeat === undefined;
         }
-        this.#unreadSince = Infinity;
+        [this.#unreadSince, this.#gaps] = [Infinity, gaps];
         if (hasUnread && applied() > before) continue;
-        this.#hasStarted = true;
+        this.#hasStarted ||= gaps.size === 0;
       } catch (error) {
         this.#unreadSince = Math.min(this.#unreadSince, performance.now());
         this.#failed(error);
@@ -130,9 +167,25 @@ export class Service {
     }
   }
 
+  /** Looks for what following the chains cannot show. Each call checks the next part of our chain, in a circle. */
+  async #scanLattice(): Promise<void> {
+    const { chains } = this.#modules;
+    this.#otherChain = await chains.chainOfOtherGenesis();
+    const { from } = this.#scan;
+    const head = this.books.headOf(this.site.name).sequence;
+    const to = Math.min(head, from + SLOTS_PER_SCAN - 1);
+    this.#deleted = await chains.firstMissing(this.site.name, from, to);
+    this.#scan = {
+      from: this.#deleted ?? (to < head ? to + 1 : 1),
+      dueAt: performance.now() + SCAN_EVERY_MS,
+    };
+  }
+
   async #beat(): Promise<never> {
+    const { name } = this.site;
     for (;;) {
-      if (this.status === 'serving') await this.#modules.chains.beat(this.site.name).catch(this.#failed);
+      if (this.status === 'serving')
+        await this.#modules.chains.beat(name, this.books.headOf(name).sequence).catch(this.#failed);
       await pause(HEARTBEAT_EVERY_MS);
     }
   }
@@ -146,13 +199,23 @@ export class Service {
     const { status, site, books } = this;
     const frozen = books.sites.filter((name) => !site.isReachable(name));
     const violations = [...site.replica.violations.values()];
-    const state = JSON.stringify([status, frozen, violations]);
+    const reason = this.refusal?.reason;
+    const missing = Object.fromEntries([...this.#gaps].filter(([name]) => frozen.includes(name)));
+    const state = JSON.stringify([status, reason, frozen, missing, violations]);
     if (state === this.#logged) return;
     this.#logged = state;
-    const level =
-      status === 'forked' || violations.length > 0 ? 'error' : status === 'serving' ? 'info' : 'warn';
+    const needsOperator = ['forked', 'incomplete', 'wrong-genesis'].includes(status) || violations.length > 0;
+    const level = needsOperator ? 'error' : status === 'serving' ? 'info' : 'warn';
     const trouble = status === 'serving' ? null : this.#trouble;
     const sequence = books.headOf(site.name).sequence;
-    this.#modules.logger.log(level, 'status changed', { status, sequence, frozen, violations, trouble });
+    this.#modules.logger.log(level, 'status changed', {
+      status,
+      reason,
+      sequence,
+      frozen,
+      missing,
+      violations,
+      trouble,
+    });
   }
 }
