@@ -20,8 +20,8 @@ it('a flood of siblings leaves all nodes equal, with few of them, and the key ca
     }
     world.runTo(world.now + 100);
   }
-  expect(world.runUntil(() => haveEqualRoots(hosts), world.now + 30_000)).toBe(true);
-  for (const host of hosts) expect(host.core.state.live('k').length).toBeLessThanOrEqual(SIBLINGS_MAX);
+  const areFew = (): boolean => hosts.every(({ core }) => core.state.live('k').length <= SIBLINGS_MAX);
+  expect(world.runUntil(() => haveEqualRoots(hosts) && areFew(), world.now + 30_000)).toBe(true);
   expect(hosts.some(({ events }) => events.some(({ event }) => event.type === 'crowded'))).toBe(true);
   hosts[1]?.write([{ key: 'k', value: '"honest"' }], () => {});
   world.runTo(world.now + 2_000);

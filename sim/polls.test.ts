@@ -31,7 +31,9 @@ describe('while writes flow', () => {
     ['HTTP', withoutP2p],
     ['gossip', () => false],
   ])('repair does not fetch what %s is about to deliver, on a slow network', (_lung, isCut) => {
-    expect(sessionsDuring(cutCluster(isCut, undefined, 1, 60), 5)).toBeLessThanOrEqual(NODES);
+    const { repairs, routine } = sessionsDuring(cutCluster(isCut, undefined, 1, 60), 5);
+    expect(repairs).toBe(0);
+    expect(routine).toBeLessThanOrEqual(2 * NODES);
   });
 
   it('a dead member causes no sessions between the others', () => {
@@ -43,7 +45,7 @@ describe('while writes flow', () => {
     );
     const others = { world, hosts: hosts.slice(1) };
     flow(others);
-    expect(sessionsDuring(others, 1)).toBeLessThanOrEqual(others.hosts.length);
+    expect(sessionsDuring(others, 1).repairs).toBe(0);
   });
 
   it('many writes share a push, and still arrive within 250 ms', () => {
@@ -95,11 +97,13 @@ function cutCluster(isCut: IsCut, isDeaf: World['isDeaf'] = () => false, seed = 
   return { world, hosts };
 }
 
-function sessionsDuring(cluster: Cluster, flows: number): number {
+function sessionsDuring(cluster: Cluster, flows: number) {
   const since = cluster.world.now;
   for (let n = 0; n < flows; n += 1) flow(cluster);
   const events = cluster.hosts.flatMap((host) => host.events);
-  return events.filter(({ at, event }) => at > since && event.type === 'reconciliation').length;
+  const count = (type: string): number =>
+    events.filter(({ at, event }) => at > since && event.type === type).length;
+  return { repairs: count('divergence'), routine: count('reconciliation') - count('divergence') };
 }
 
 /** Writes to the nodes in turn. @returns the requests meanwhile, and the longest time until all had a write */

@@ -5,7 +5,7 @@
  */
 import { VersionVector } from '../state/version-vector.ts';
 import type { Settled } from './delta.ts';
-import { POLLED_AUTHORS_MAX, POLLED_RANGES_MAX, STALE_SETTLES } from './options.ts';
+import { POLLED_AUTHORS_MAX, POLLED_RANGES_MAX, REPORT_WAIT_TIMES, STALE_SETTLES } from './options.ts';
 
 /** Times in ms. */
 export interface ProgressTimes {
@@ -64,7 +64,8 @@ export class GossipProgress {
       if (theirs === null) return false;
       const hasMoved = !mark.own.equals(own) || mark.theirs?.equals(theirs) === false;
       // An earlier report may predate records that were on their way.
-      if (!hasMoved || settled.lackingThere(mark.own).size > 0) return beaconAt - mark.at < settleMs;
+      const awaitsReport = beaconAt - mark.at < settleMs && now - mark.at < REPORT_WAIT_TIMES * settleMs;
+      if (!hasMoved || settled.lackingThere(mark.own).size > 0) return awaitsReport;
     }
     const followsPause = mark !== null && now - mark.at >= STALE_SETTLES * settleMs;
     this.#mark = { at: now, own: own.clone(), theirs: theirs?.clone() ?? null, owed, followsPause };

@@ -239,6 +239,8 @@ export const CATCH_UP = { share: 1 / 100, recordsMin: 25, recordsMax: 500, looks
 
 /** After this many times `settleMs`, an arrival says nothing about the present. A guess: ticks are 0.5 s apart. */
 export const STALE_SETTLES = 4;
+/** A member's next report is awaited for this many times `settleMs`. It must cover the gap between two polls. */
+export const REPORT_WAIT_TIMES = 3;
 /** The answer to a poll has a vector up to this size: below 60 KB as text. Beyond, sessions repeat some pushes. */
 export const POLLED_AUTHORS_MAX = 256;
 export const POLLED_RANGES_MAX = 2_048;

@@ -1,5 +1,5 @@
 /** What the reconciler keeps for each member. */
-import type { Digest, NodeId } from '../ids.ts';
+import { publicKeyOf, type Digest, type NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import type { CatchUp } from './catch-up.ts';
 import { Settled } from './delta.ts';
@@ -52,8 +52,8 @@ export interface PeerSyncState {
   backoffMs: number;
 }
 
-/** The state for a member that was just met: a session is due as soon as the roots differ. `share` is random. */
-export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions, share: number): PeerSyncState {
+/** The state for a member that was just met: a session is due as soon as the roots differ. */
+export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions): PeerSyncState {
   return {
     id,
     root: null,
@@ -64,7 +64,7 @@ export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions, s
     stability: new Stability(),
     settled: new Settled(),
     progress: new GossipProgress(),
-    full: new FullComparison(options, share),
+    full: new FullComparison(options, shareOf(id)),
     massCollection: new MassCollection(),
     disputes: new Disputes(step),
     unlikeSince: null,
@@ -78,4 +78,9 @@ export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions, s
     notBefore: step.now,
     backoffMs: options.sessionBackoffMinMs,
   };
+}
+
+/** In [0, 1), and as random as the member's key. */
+function shareOf(id: NodeId): number {
+  return (publicKeyOf(id)[0] ?? 0) / 256;
 }

@@ -83,7 +83,7 @@ export class Reconciler {
   }
 
   meet(id: NodeId): void {
-    this.#peers.set(id, newPeerSyncState(id, this.#modules.step, this.#options, this.#modules.rng()));
+    this.#peers.set(id, newPeerSyncState(id, this.#modules.step, this.#options));
   }
 
   forget(id: NodeId): void {
@@ -350,7 +350,7 @@ export class Reconciler {
 
   /** @returns null if no session is due */
   #due(peer: PeerSyncState, unlikeSince: number): Pick<SessionStart, 'full'> | null {
-    const { step, replica } = this.#modules;
+    const { step, replica, refusals } = this.#modules;
     const { now } = step;
     const { settleAssistedMs, sessionsMax } = this.#options;
     // Comparing a long vector in every tick would take milliseconds, and no session may begin yet.
@@ -367,8 +367,8 @@ export class Reconciler {
     const isSingle = !this.#modules.isNeighbour(peer.id);
     const mustFetch = this.#mustFetch(peer);
     const needsDelta = !isCarried || mustFetch || peer.isUrgent || isSingle;
-    // Without the member's vector, only comparisons show which tombstones it has (stability.ts).
-    const isSuccessor = peer.settled.seen === null || peer.id === this.#successor();
+    // Without the member's vector, or without room for its records, only comparisons show what it has.
+    const isSuccessor = peer.settled.seen === null || refusals.lacksSpace || peer.id === this.#successor();
     const isFull =
       (isSingle || peer.full.isDue(now, unlikeSince, isSuccessor)) &&
       !peer.massCollection.isUnderWay(replica, now);
@@ -415,7 +415,9 @@ export class Reconciler {
     if (task === 'leave' && isOurs) return false;
     if (task === 'leave' && canAsk) peer.catchUp ??= new CatchUp(peer.settled.lackingThere(replica.vector));
     peer.dueSince ??= step.now;
-    if (step.now - peer.dueSince < this.#yieldMs(peer.id, task)) return true;
+    // With no change of health, the member has seen the difference for as long as we have, and has not asked.
+    const hasHadItsTurn = task === 'leave' && !canAsk && !peer.isUrgent;
+    if (step.now - peer.dueSince < this.#yieldMs(peer.id, hasHadItsTurn ? 'either' : task)) return true;
     peer.dueSince = step.now;
     return task === 'leave' && peer.catchUp?.hasAdvanced(peer.settled) === true;
   }

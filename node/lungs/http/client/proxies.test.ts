@@ -8,6 +8,7 @@ import { forwardProxy, type ForwardProxy } from '../../../../test/support/forwar
 import { poolFor } from './proxies.ts';
 import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../../../test/support/throw-away-ca.ts';
 import {
+  clockOff,
   eventsOf,
   eventually,
   nodeId,
@@ -94,6 +95,8 @@ describe('HttpLung behind a proxy', () => {
     const lung = await world.lung({
       urls: ['http://member.test'],
       proxies: { http: through, https: null, exempt: [] },
+      // The warning about a configured address comes only after a long silence.
+      clock: { ...clockOff(), monotonicMs: () => 100 * performance.now() },
     });
     await eventually(() => lung.warnings.length > 0);
     expect([lung.lung.answering.length, lung.lung.proxiesInUse()]).toEqual([0, [url]]);

@@ -75,7 +75,7 @@ describe('a link', () => {
     expect(world.told).toEqual(['gone', 'gone', 'gone', 'gone']);
   });
 
-  it('gets a longer timeout while this node is overloaded, even if it was calm when the connection opened', async () => {
+  it('gets a longer timeout on a node that became overloaded after the connection opened', async () => {
     const world = new FakeWorld();
     const connection = world.opens();
     await world.pass(500);
