@@ -248,7 +248,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   /**
    * SIGTERM: the host signs a record that it is stopping. It exits once all reachable members have it, or after 1 s.
    */
-  stop(shutdown: ShutdownState = 'rests'): void {
+  stop(shutdown: ShutdownState = 'stopped'): void {
     const request = this.#next++;
     this.#writes.set(request, () => void this.later(0, () => this.kill()));
     const acks: AckDemand = { need: Math.max(2, this.#core.members().reachable), timeoutMs: 1_000 };

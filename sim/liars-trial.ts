@@ -75,7 +75,7 @@ export function playTrial({ seed, nodes, liars, lie }: LiarsTrial): readonly str
   const wrong = [...clients.mistakes(), ...disks.overcounted];
   if (!haveEqualRoots(honest)) wrong.push('honest members have unlike roots');
   for (const host of honest)
-    if (!takesWrites(world, host, honest.length)) wrong.push(`host ${host.number} takes no writes`);
+    if (!acceptsWrites(world, host, honest.length)) wrong.push(`host ${host.number} takes no writes`);
   return wrong;
 }
 
@@ -194,7 +194,7 @@ function valueOf(host: Host, key: string): string | null {
   return host.core.state.get(key)?.winner.value ?? null;
 }
 
-function takesWrites(world: World, host: Host, need: number): boolean {
+function acceptsWrites(world: World, host: Host, need: number): boolean {
   let isOk = false;
   host.write([{ key: `last of ${host.number}`, value: '1' }], ({ ok }) => (isOk = ok), {
     need,

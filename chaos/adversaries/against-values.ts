@@ -10,7 +10,10 @@ const COLLECTED_MS = 60_000;
 const FLOOD_MS = 90_000;
 const INVENTED_AUTHORS = 4_200;
 
-const dropsOnWord: Edit = { point: 'drop-replaced', code: () => 'this.#live.letGo(record); return true;' };
+const dropsOnWord: Edit = {
+  point: 'drop-replaced',
+  code: () => 'this.#live.pruneReplaced(record); return true;',
+};
 
 export const AGAINST_VALUES: readonly Adversary[] = [
   {

@@ -40,5 +40,5 @@ export const prefersOwn: Edit = {
 
 export const mergesNoAnswer: Edit = {
   point: 'merge-answer',
-  code: () => 'const { fresh, refused } = this.#filter.admit([], peer, lung);',
+  code: () => 'const { fresh, refused } = this.#filter.merge([], peer, lung);',
 };

@@ -10,7 +10,7 @@ import type { Config } from '../config/config.ts';
 import { checksOf, type CheckedParts } from './conditions.ts';
 import { makeLungs, type Lungs } from './lungs.ts';
 import { systemClock as clock, verifyingThreads } from './machine.ts';
-import { makePeerDiscovery, membersToTell } from './peer-discovery.ts';
+import { makePeerDiscovery, knownMembers } from './peer-discovery.ts';
 import { openState, type OpenState } from './open-state.ts';
 import { SecretWatch } from './secret-watch.ts';
 import { crash } from './crash.ts';
@@ -101,7 +101,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     metrics,
     health: () => core.healthAt(clock.monotonicMs()),
     httpPort: () => server.port,
-    tell: () => membersToTell(core, lungs),
+    listMembers: () => knownMembers(core, lungs),
     isOutsider: (peer) => core.isOutsider(peer),
     onWanted: (peer) => wanted(peer),
     p2pRestarted: (error) => lifecycle.p2pRestarted(error),
@@ -124,7 +124,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   };
   // The fetched records must be durable first. If they are not, the next start catches up again.
   const endLoss = async (): Promise<void> => {
-    if (await driver.settled()) removeLoss(config.stateDir);
+    if (await driver.flushed()) removeLoss(config.stateDir);
   };
   const batchWriter: BatchWriter = {
     writeRecords: (batch) =>
@@ -263,7 +263,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       // Requests are answered until the server has closed, and may have added lines.
       await audit.close();
     },
-    audit: (action) => audit.note(action),
+    audit: (action) => audit.append(action),
     changeKeys: lungs.changeKeys,
   };
 }
@@ -308,7 +308,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
       onProblem: parts.server.onProblem,
       claimsMember: isSync,
       isForMember: (response) => askerOf(response) !== null,
-      audit: (action) => audit.note(action),
+      audit: (action) => audit.append(action),
       ...(traces !== null && { began: (request) => traces.began(request) }),
     },
     {

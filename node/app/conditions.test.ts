@@ -30,7 +30,7 @@ const refused = (what: 'peer' | 'record' | 'message', peer: NodeId | null) => (p
 
 /** What brings each condition about. The test repeats it every 5 s. */
 const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
-  stopping: ({ driver }) => set(driver, { takesWrites: false }),
+  stopping: ({ driver }) => set(driver, { acceptsWrites: false }),
   healing: ({ core }) => set(core, { isHealing: true }),
   store: ({ driver }) => set(driver, { failure: new Error('EIO') }),
   identity: ({ core }) => set(core, { retirement: 'a copy runs' }),
@@ -241,7 +241,7 @@ function healthy(clock: HandClock) {
       awaitedByTombstones: always([]),
       counting: always([]),
     },
-    driver: { takesWrites: true },
+    driver: { acceptsWrites: true },
     lungs: { http: { answering: [PEER], proxiesInUse: always([]) } },
     settings: { config: { certificates: [] }, unapplied: [] },
     incidents: new Incidents(clock),

@@ -63,7 +63,7 @@ export function checksOf(parts: CheckedParts): readonly Check[] {
 /** Why a node is not ready: clients are better off at another one. */
 function reasonsOf({ config, core, driver, loss, leaving, stateWatch }: CheckedParts): readonly Check[] {
   return [
-    { name: 'stopping', find: () => !driver.takesWrites && 'stopping', remedy: 'Use another node.' },
+    { name: 'stopping', find: () => !driver.acceptsWrites && 'stopping', remedy: 'Use another node.' },
     {
       name: 'healing',
       find: () => {

@@ -26,7 +26,7 @@ export interface LungsModules {
   /** the port on which this node answers HTTP */
   readonly httpPort: () => number;
   /** the members that this node knows, for members that ask */
-  readonly tell: () => readonly ToldMember[];
+  readonly listMembers: () => readonly ToldMember[];
   /** whether the operator has revoked this peer, or never admitted it */
   readonly isOutsider: (peer: NodeId) => boolean;
   /** called when a member enters the active view */
@@ -84,7 +84,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
         rng: Math.random,
         onBytes: metrics.bytesOf('p2p'),
         httpListen: listen,
-        tell: modules.tell,
+        listMembers: modules.listMembers,
         isOutsider: modules.isOutsider,
         onWanted: modules.onWanted,
       },

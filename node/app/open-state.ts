@@ -27,7 +27,7 @@ import {
   type StoredLoss,
 } from '../storage/state-directory.ts';
 import { logSlot } from '../storage/slot-report.ts';
-import { takeSlot } from '../storage/slots.ts';
+import { acquireSlot } from '../storage/slots.ts';
 import { StateWatch } from '../storage/state-watch.ts';
 import { setAsideIn } from '../storage/store-check.ts';
 import { yieldToRequests } from '../system/event-loop.ts';
@@ -53,7 +53,7 @@ export interface OpenState {
 /** @throws StartError, and the system's own errors */
 export async function openState(given: Config, logger: Logger): Promise<OpenState> {
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
-  const { config, slot } = await takeDirectory(given, logger);
+  const { config, slot } = await lockDirectory(given, logger);
   const { stateDir } = config;
   const { hadStore, hadIdentity, acceptsLoss } = inspectStateDirectory(stateDir);
   // The members may return the lost records, or the operator has given them up.
@@ -120,7 +120,7 @@ export function isAlone({ latticeNodes, p2p, discoveryDns }: Config): boolean {
 }
 
 /** Replicas that share a volume each take one slot of it and hold it until they exit. */
-async function takeDirectory(
+async function lockDirectory(
   config: Config,
   logger: Logger,
 ): Promise<{ readonly config: Config; readonly slot: number | null }> {
@@ -129,7 +129,7 @@ async function takeDirectory(
   const [service = null] = discoveryDns?.split('.') ?? [];
   const number =
     service === null ? null : await replicaNumber({ namesOf, addresses: ownAddresses() }, service);
-  const slot = await takeSlot({ dir: stateSlots, place: number === null ? null : number - 1 });
+  const slot = await acquireSlot({ dir: stateSlots, place: number === null ? null : number - 1 });
   const keyMadeAt = clusterKeyFile === null ? null : statSync(clusterKeyFile).mtimeMs;
   logSlot(logger, slot, keyMadeAt, Date.now());
   return { config: { ...config, stateDir: slot.dir }, slot: slot.number };

@@ -95,7 +95,7 @@ export function makePeerDiscovery(config: Config, core: Core, self: NodeId, lung
 }
 
 /** The members that this node reaches now, with their addresses, for members that ask. */
-export function membersToTell(core: Core, lungs: Lungs): readonly ToldMember[] {
+export function knownMembers(core: Core, lungs: Lungs): readonly ToldMember[] {
   const { http, p2p } = lungs;
   // An answer has room for 64 members. Each answer includes a random subset of the passive ones.
   const passive = passiveOf(core, lungs);

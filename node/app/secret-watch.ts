@@ -40,9 +40,9 @@ export class SecretWatch {
 
   #check(): void {
     const version = fileVersionOf(this.#modules.file());
-    const isSettled = version === this.#seen;
+    const isUnchanged = version === this.#seen;
     this.#seen = version;
-    if (version === null || version === this.#known || !isSettled) return;
+    if (version === null || version === this.#known || !isUnchanged) return;
     this.#known = version;
     this.#modules.changed();
   }

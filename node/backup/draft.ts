@@ -54,15 +54,15 @@ export class BackupDraft {
   /**
    * Assembles and verifies the backup file once the last try is complete. The draft is empty afterwards.
    *
-   * @param isRest the last try asked only for what earlier tries lacked. Another command may have deleted them since
+   * @param isRemainder the last try asked only for what earlier tries lacked. Another command may have deleted them since
    * @param file another name for the result, in the same directory
    * @returns why the result is no valid backup; null: it is valid, and has replaced the file
    */
-  async finish(isRest: boolean, file = this.#file): Promise<CodecError | null> {
+  async finish(isRemainder: boolean, file = this.#file): Promise<CodecError | null> {
     const earlier = this.#tries();
     let whole = earlier.pop() ?? '';
     try {
-      if (isRest) {
+      if (isRemainder) {
         const last = whole;
         whole = join(this.directory, 'joined');
         await pipeline(joined(earlier, last), createWriteStream(whole, PRIVATE));

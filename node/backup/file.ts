@@ -17,6 +17,6 @@ export async function* partsOf(file: BackupFile): AsyncGenerator<BackupPart, voi
 /** Checks the whole file. @throws as `partsOf`, and when a signature or the root is wrong */
 export async function verifyBackup(file: BackupFile): Promise<BackupContent> {
   const content = new BackupContent();
-  for await (const part of partsOf(file)) content.take(part);
+  for await (const part of partsOf(file)) content.add(part);
   return content;
 }

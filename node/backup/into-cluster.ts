@@ -84,7 +84,7 @@ async function* winnersIn(
     const { key, value, dot, stamp, id } = record;
     const leader = leaders.get(key);
     const isAlone = leader === undefined && content.countOf(key) === 1;
-    if (!content.takeOut(record) || isReserved(key)) continue;
+    if (!content.remove(record) || isReserved(key)) continue;
     if (isAlone) yield record;
     else if (leader === undefined || compareRecords(record, leader) > 0)
       leaders.set(key, { value: value === null ? null : '', dot, stamp, id });

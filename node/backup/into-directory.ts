@@ -63,7 +63,7 @@ async function writeDraft(stateDir: string, file: BackupFile): Promise<number> {
   try {
     for await (const part of partsOf(file)) {
       if (part.type !== 'records') continue;
-      const living = part.records.filter((record) => content.takeOut(record));
+      const living = part.records.filter((record) => content.remove(record));
       const put = living.map((record) => ({ serial: (serial += 1), bytes: keptForm(record) }));
       await storage.write({ put, remove: [], meta: META });
     }

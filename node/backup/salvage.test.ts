@@ -35,7 +35,7 @@ beforeAll(async () => {
       null,
       1_000,
     );
-    const { put = [], remove = [] } = replica.takeChanges() ?? {};
+    const { put = [], remove = [] } = replica.drainChanges() ?? {};
     const kept = put.map(({ serial, record }) => ({ serial, bytes: keptForm(record) }));
     await storage.write({ put: kept, remove, meta: { sequence: 1, wallMs: 1, counter: 0, metadata: null } });
   };

@@ -46,7 +46,7 @@ export class Salvage {
     const content = await verifyBackup(path);
     for await (const part of partsOf(path))
       for (const record of part.type === 'records' ? part.records : [])
-        if (content.takeOut(record)) await this.#merge(trustStored(record));
+        if (content.remove(record)) await this.#merge(trustStored(record));
   }
 
   async addStore(file: StoreFile): Promise<void> {
@@ -69,7 +69,7 @@ export class Salvage {
   /** The bytes of the backup. */
   backup(): AsyncGenerator<Uint8Array, void, undefined> {
     const now = () => ({ wallMs: Date.now(), monotonicMs: 0 });
-    const driver = { failure: null, now, onChange: () => () => undefined, settled: () => true };
+    const driver = { failure: null, now, onChange: () => () => undefined, flushed: () => true };
     const after = (_ms: number, run: () => void): (() => void) => {
       setImmediate(run);
       return () => undefined;
@@ -79,7 +79,7 @@ export class Salvage {
 
   async #mergeFrom(file: StoreFile, { record, at }: Found): Promise<boolean> {
     const isFresh = await this.#merge(record);
-    if (isFresh && this.#bodies.takes(record.bytes, 0))
+    if (isFresh && this.#bodies.belongsOnDisk(record.bytes, 0))
       this.#large.set(this.state.lastSerial, { file, at, bytes: RECORD_AT + record.bytes.length });
     return isFresh;
   }
@@ -88,7 +88,7 @@ export class Salvage {
   async #merge(record: VerifiedRecord): Promise<boolean> {
     this.#merged += 1;
     if (this.#merged % PIECE_RECORDS === 0) {
-      for (const serial of this.state.takeChanges()?.remove ?? []) this.#large.delete(serial);
+      for (const serial of this.state.drainChanges()?.remove ?? []) this.#large.delete(serial);
       await turn();
     }
     return this.state.merge(record, NEVER_MS) === 'fresh';

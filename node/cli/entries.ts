@@ -110,7 +110,7 @@ async function put({ args, value, node, say }: Call): Promise<undefined> {
   const bytes = given === undefined ? await readInput(file ?? '-') : Buffer.from(unbroken(given));
   const body = `{${keyField(key)},"value":${jsonOf(bytes, formOf(value('as')))}${ttlOf(value('ttl'))}}`;
   const { text } = await node().ask(ENTRY + demand(value('w')), { method: 'POST', body });
-  tellWrite(say, text);
+  printWrite(say, text);
 }
 
 async function del(call: Call): Promise<number> {
@@ -128,7 +128,7 @@ async function del(call: Call): Promise<number> {
     warn(`${shown(args[0])} has no value`);
     return EXIT.no;
   }
-  tellWrite(say, text);
+  printWrite(say, text);
   return EXIT.ok;
 }
 
@@ -181,7 +181,7 @@ export function warnUnreadable({ warn }: Call, keys: readonly string[]): void {
   for (const key of keys) warn(`omitted, because its value is damaged at this node: ${shown(key)}`);
 }
 
-function tellWrite(say: Call['say'], text: string): void {
+function printWrite(say: Call['say'], text: string): void {
   const { acks, version } = JSON.parse(text) as { readonly acks: number; readonly version: string };
   say(`on disk at ${acks === 1 ? '1 member' : `${acks} members`}, version ${version}`, JSON.parse(text));
 }

@@ -54,7 +54,7 @@ async function watch(call: Call): Promise<undefined> {
         else if (event.event === 'unreadable') {
           warnUnreadable(call, [(JSON.parse(event.data) as { readonly key: string }).key]);
           exitOnStop(EXIT.no);
-        } else await tell(event, call);
+        } else await printEvent(event, call);
       }
     } catch (error) {
       if (isFirst && error instanceof CommandError) throw error;
@@ -66,7 +66,7 @@ async function watch(call: Call): Promise<undefined> {
   }
 }
 
-async function tell({ event: type, data }: ServerSentEvent, { isJson, write }: Call): Promise<void> {
+async function printEvent({ event: type, data }: ServerSentEvent, { isJson, write }: Call): Promise<void> {
   if (data === '') return;
   if (isJson) return write(`{"type":"${type}"${data === '{}' ? '}' : `,${data.slice(1)}`}\n`);
   if (type === 'live') return;

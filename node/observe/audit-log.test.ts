@@ -50,9 +50,9 @@ it.each<[string, (lines: readonly string[]) => readonly string[], readonly strin
 it('closes only after a line that is noted while it closes', async () => {
   const log = new AuditLog(file, { identity, logger: console, published: null, ends: () => undefined });
   const action = { action: 'reload', by: 'the settings', from: null, detail: {} } as const;
-  log.note(action);
+  log.append(action);
   const closed = log.close();
-  log.note(action);
+  log.append(action);
   await closed;
   expect(checkAuditLog(file).lines).toBe(2);
 });
@@ -211,7 +211,7 @@ async function acknowledged(signer = identity): Promise<void> {
     published,
     ends: (last) => ends.push(last),
   });
-  log.note({ action: 'acknowledge', by: 'anna', from: null, detail });
+  log.append({ action: 'acknowledge', by: 'anna', from: null, detail });
   await log.close();
 }
 
@@ -222,7 +222,7 @@ function linesIn(path: string): readonly string[] {
 async function forged(): Promise<void> {
   const modules = { identity: testIdentity(2), logger: console, published: null, ends: () => undefined };
   const log = new AuditLog(file, modules);
-  log.note({ action: 'leave', by: 'anna', from: null, detail: {} });
+  log.append({ action: 'leave', by: 'anna', from: null, detail: {} });
   await log.close();
 }
 
@@ -233,6 +233,6 @@ async function noted(...modes: readonly string[]): Promise<void> {
     published: ends.at(-1) ?? null,
     ends: (last) => ends.push(last),
   });
-  for (const mode of modes) log.note({ action: 'switch', by: 'anna', from: '192.0.2.7', detail: { mode } });
+  for (const mode of modes) log.append({ action: 'switch', by: 'anna', from: '192.0.2.7', detail: { mode } });
   await log.close();
 }

@@ -36,7 +36,7 @@ const LINE = /^(\{.*),"signature":"([A-Za-z0-9+/]{86}==)"\}$/s;
 const NEWLINE = 0x0a;
 
 /**
- * Appends signed, hash-chained lines in the order of `note`, and flushes each. A failed write is logged, not thrown.
+ * Appends signed, hash-chained lines in the order of `append`, and flushes each. A failed write is logged, not thrown.
  */
 export class AuditLog {
   readonly #file: string;
@@ -56,7 +56,7 @@ export class AuditLog {
     return this.#failure;
   }
 
-  note(done: OperatorAction): void {
+  append(done: OperatorAction): void {
     const { action, by, from, detail } = done;
     const { identity, noted } = this.#modules;
     noted?.(done);

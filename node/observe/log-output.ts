@@ -89,7 +89,7 @@ export class LogOutput extends Writable {
   /** Hands the queued lines to the system, for a process that exits now. */
   flush(): void {
     try {
-      if (this.#queue.length > 0) this.#modules.destination.writeAtExit(this.#takeQueue().join(''));
+      if (this.#queue.length > 0) this.#modules.destination.writeAtExit(this.#drainQueue().join(''));
     } catch {
       // The process exits, so the failure cannot be reported.
     }
@@ -113,7 +113,7 @@ export class LogOutput extends Writable {
 
   async #writeQueue(): Promise<void> {
     do {
-      const lines = this.#takeQueue();
+      const lines = this.#drainQueue();
       const missing = this.#missing;
       const gap = missing === 0 ? '' : this.#modules.gapLine(missing);
       const error = await this.#send((this.#mayBeCut ? '\n' : '') + lines.join('') + gap);
@@ -149,7 +149,7 @@ export class LogOutput extends Writable {
     this.#stream = null;
     this.#mayBeCut ||= reason === 'full';
     this.#pause = { reason, timer: setTimeout(retry, RETRY_MS).unref() };
-    this.#drop(lines + this.#takeQueue().length, reason, code);
+    this.#drop(lines + this.#drainQueue().length, reason, code);
   }
 
   #drop(lines: number, reason: DropReason, code?: string): void {
@@ -160,7 +160,7 @@ export class LogOutput extends Writable {
     this.#modules.failed(reason, code);
   }
 
-  #takeQueue(): readonly string[] {
+  #drainQueue(): readonly string[] {
     this.#queuedSize = 0;
     return this.#queue.splice(0);
   }

@@ -238,23 +238,23 @@ export class ByteReader {
   }
 
   u8(): number {
-    return this.#buffer.readUInt8(this.#take(1));
+    return this.#buffer.readUInt8(this.#consume(1));
   }
 
   u16(): number {
-    return this.#buffer.readUInt16BE(this.#take(2));
+    return this.#buffer.readUInt16BE(this.#consume(2));
   }
 
   u32(): number {
-    return this.#buffer.readUInt32BE(this.#take(4));
+    return this.#buffer.readUInt32BE(this.#consume(4));
   }
 
   u48(): number {
-    return this.#buffer.readUIntBE(this.#take(6), 6);
+    return this.#buffer.readUIntBE(this.#consume(6), 6);
   }
 
   u64(): number {
-    const at = this.#take(8);
+    const at = this.#consume(8);
     const value = this.#buffer.readUInt32BE(at) * 2 ** 32 + this.#buffer.readUInt32BE(at + 4);
     if (!Number.isSafeInteger(value)) throw new CodecError('number above 2^53-1');
     return value;
@@ -274,20 +274,20 @@ export class ByteReader {
   }
 
   bytes(length: number): Uint8Array {
-    const at = this.#take(length);
+    const at = this.#consume(length);
     return new Uint8Array(this.#buffer.buffer, this.#buffer.byteOffset + at, length);
   }
 
   /** Copies the next bytes without consuming them. */
   copyAhead(length: number, target: Buffer, to: number): void {
-    const at = this.#take(length);
+    const at = this.#consume(length);
     this.#at = at;
     this.#buffer.copy(target, to, at, at + length);
   }
 
   /** 32 bytes as 64 lower-case hex characters. */
   hex32(): string {
-    const at = this.#take(32);
+    const at = this.#consume(32);
     return this.#buffer.toString('hex', at, at + 32);
   }
 
@@ -322,7 +322,7 @@ export class ByteReader {
 
   #text(length: number, bytesMax: number): string {
     if (length > bytesMax) throw new CodecError(`text of ${length} bytes, at most ${bytesMax}`);
-    const at = this.#take(length);
+    const at = this.#consume(length);
     const text = this.#buffer.toString('utf8', at, at + length);
     // Invalid UTF-8 decodes to U+FFFD, but valid text may contain that character too.
     if (!text.includes('\ufffd')) return text;
@@ -334,7 +334,7 @@ export class ByteReader {
   }
 
   /** @returns where the next `count` bytes are */
-  #take(count: number): number {
+  #consume(count: number): number {
     if (count > this.remaining) throw new CodecError(`${count} bytes wanted, ${this.remaining} left`);
     const at = this.#at;
     this.#at += count;

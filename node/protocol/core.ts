@@ -104,10 +104,10 @@ export class Core implements ReadView {
     this.#contact.advance();
     this.#route(input);
     this.#judgeMode();
-    this.#filter.tell();
+    this.#filter.emitIncidents();
     this.#roster.learn();
-    const isDue = this.#contact.members.takeDue();
-    const changes = this.#replica.takeChanges(isDue);
+    const isDue = this.#contact.members.drainDue();
+    const changes = this.#replica.drainChanges(isDue);
     const isNews = changes !== null && !(isDue && changes.put.length + changes.remove.length === 0);
     this.#contact.respond(isNews);
     const effects = this.#step.end();
@@ -147,7 +147,7 @@ export class Core implements ReadView {
       case 'asking':
         this.#contact.heard(input.peer, input.lung);
         if (input.records !== undefined) this.#merge(input.records, 'sync', input.peer, input.lung);
-        return this.#reconciler.noteQuestion(input.peer);
+        return this.#reconciler.onRequest(input.peer);
       case 'asked':
         return this.#asked(input);
       case 'arriving':
@@ -157,7 +157,7 @@ export class Core implements ReadView {
       case 'unanswered':
         return this.#unanswered(input);
       case 'certified':
-        return this.#spread(this.#filter.admit(input.records, this.#self, 'http').fresh, 'write', null);
+        return this.#spread(this.#filter.merge(input.records, this.#self, 'http').fresh, 'write', null);
       case 'twin':
         return this.#twin.meet(input);
       case 'force':
@@ -208,13 +208,17 @@ export class Core implements ReadView {
       if (this.#contact.lookAt(id)) this.#reconciler.consider(id);
       this.#gossip.askForAcks(id);
     }
-    const own = [...this.#roster.sweep(), ...this.#clock.judge(), ...this.#filter.siblingLimiter.settle()];
+    const own = [
+      ...this.#roster.sweep(),
+      ...this.#clock.judge(),
+      ...this.#filter.siblingLimiter.resolveDue(),
+    ];
     this.#spread([...own, ...this.#expiries.end()], 'write', null);
-    if (this.#filter.mayTakeMore()) this.#reconciler.retryAll();
+    if (this.#filter.mayAcceptMore()) this.#reconciler.retryAll();
     this.#tombstones.collect();
     this.#initialSync.update();
     this.#repair.tick();
-    this.#gossip.tellHedged();
+    this.#gossip.emitHedged();
     this.#announceRoot();
     const isBusy = this.#mode.state.mode !== 'P2P' || !this.#reconciler.isIdle || !this.#gossip.isIdle;
     cadence.endTick(isBusy);
@@ -236,14 +240,14 @@ export class Core implements ReadView {
       this.#reconciler.giveUp(id, lung, 'lung_back');
     // Note the peer's state first, because a change of its health may start a session.
     this.#contact.meet(id);
-    if (beacon !== null) this.#reconciler.hear(id, beacon);
+    if (beacon !== null) this.#reconciler.onBeacon(id, beacon);
     this.#contact.heard(id, lung, rttMs);
     const toldMs = beacon?.wallMs ?? wallMs;
-    if (toldMs !== undefined) this.#clock.hear(id, toldMs);
+    if (toldMs !== undefined) this.#clock.onReport(id, toldMs);
     this.#spread(this.#roster.meet(id, lung), 'write', null);
     if (beacon === null) return;
-    this.#initialSync.hear(id, beacon);
-    this.#contact.hearPace(id, lung, beacon);
+    this.#initialSync.onBeacon(id, beacon);
+    this.#contact.onPace(id, lung, beacon);
     this.#reconciler.consider(id);
     if (lung === 'http') return;
     const { cadence } = this.#contact;
@@ -313,15 +317,15 @@ export class Core implements ReadView {
   #learn(session: Session, records: readonly VerifiedRecord[]): void {
     const { peer, lung } = session.start;
     // mutation point: merge-answer
-    const { fresh, refused } = this.#filter.admit(records, peer, lung);
+    const { fresh, refused } = this.#filter.merge(records, peer, lung);
     if (fresh.length > 0) this.#announced.cause = 'sync';
     this.#initialSync.learn(fresh);
     session.learn(fresh, this.#step.now);
-    if (refused > 0) session.noteGap();
+    if (refused > 0) session.markGap();
   }
 
   #merge(records: readonly VerifiedRecord[], cause: Cause, from: NodeId, lung: LungName): Offered {
-    const { fresh, ...offered } = this.#filter.admit(records, from, lung);
+    const { fresh, ...offered } = this.#filter.merge(records, from, lung);
     this.#initialSync.learn(fresh);
     this.#spread(fresh, cause, from);
     return offered;
@@ -338,19 +342,19 @@ export class Core implements ReadView {
 
   #asked({ peer: id, lung, exchange, message, recordsMax }: Of<'asked'>): void {
     this.#contact.heard(id, lung);
-    if (!this.#rateLimiter.take(id)) {
+    if (!this.#rateLimiter.tryAcquire(id)) {
       const reason = 'too_many_questions';
       this.#step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
       return this.#step.output({ type: 'answer', exchange, message: { type: 'refused', reason } });
     }
-    if (message.type === 'delta') this.#reconciler.noteOwn(id, message.vector);
+    if (message.type === 'delta') this.#reconciler.checkOwnSequence(id, message.vector);
     // mutation point: merge-request
     const offered = this.#merge(recordsOf(message), isPush(message) ? 'push' : 'sync', id, lung);
-    this.#reconciler.noteRoot(id, message.root);
+    this.#reconciler.onRoot(id, message.root);
     const onTheirWay = this.#reconciler.onTheirWayTo(id);
     const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);
     this.#step.output({ type: 'answer', exchange, message: answer });
-    if (!isPush(message)) this.#reconciler.noteQuestion(id, message);
+    if (!isPush(message)) this.#reconciler.onRequest(id, message);
   }
 
   /** While the rest of a page is verified, its first records are merged and the next page is asked for. */
@@ -360,7 +364,7 @@ export class Core implements ReadView {
     if (purpose?.kind !== 'session') return;
     const { session } = purpose;
     this.#learn(session, records);
-    session.noteArrived(records.length);
+    session.countArrived(records.length);
     session.heardAt = this.#step.now;
     const question = after === null ? null : session.nextAhead(after, this.#replica);
     if (question !== null) this.#exchanges.ask(id, lung, question, purpose);
@@ -372,11 +376,11 @@ export class Core implements ReadView {
     if (purpose === null) return;
     // Check both before the merge, which raises our own sequence silently, and after it, because one of our own records
     // in the reply may make the peer's claim credible.
-    if (message.type === 'missing') this.#reconciler.noteOwn(id, message.vector);
+    if (message.type === 'missing') this.#reconciler.checkOwnSequence(id, message.vector);
     if (purpose.kind === 'session') this.#learn(purpose.session, recordsOf(message));
     else this.#merge(recordsOf(message), 'sync', id, lung);
-    if (message.type === 'missing') this.#reconciler.noteOwn(id, message.vector);
-    if (message.type !== 'refused') this.#reconciler.noteRoot(id, message.root);
+    if (message.type === 'missing') this.#reconciler.checkOwnSequence(id, message.vector);
+    if (message.type !== 'refused') this.#reconciler.onRoot(id, message.root);
     switch (purpose.kind) {
       case 'push':
         return this.#gossip.pushed(id);
@@ -385,7 +389,7 @@ export class Core implements ReadView {
       case 'repair':
         return this.#repair.answered();
       case 'session':
-        return this.#reconciler.take(purpose.session, message);
+        return this.#reconciler.onReply(purpose.session, message);
     }
   }
 
@@ -478,7 +482,7 @@ export class Core implements ReadView {
   }
 
   peers(): readonly PeerReport[] {
-    return Array.from(this.#contact.report(), (one) => ({ ...one, ...this.#reconciler.toldBy(one.id) }));
+    return Array.from(this.#contact.report(), (one) => ({ ...one, ...this.#reconciler.reportOf(one.id) }));
   }
 
   hasWrites(author: NodeId, from: number, to: number): boolean {

@@ -203,7 +203,7 @@ export class Api implements LatticeApi {
       key,
       signRoot(core.state.root(), driver.now().wallMs, identity),
     );
-    if (!(await driver.settled()) && driver.failure !== null) throw driver.failure;
+    if (!(await driver.flushed()) && driver.failure !== null) throw driver.failure;
     return document;
   }
 
@@ -216,7 +216,7 @@ export class Api implements LatticeApi {
     const vector = hasVector ? polledVector(state.vector) : null;
     const seen = { root: state.root(), size: state.size(), log: state.log.end, vector };
     const { driver } = this.#modules;
-    return (await driver.settled()) ? seen : { ...driver.durableState, log: null };
+    return (await driver.flushed()) ? seen : { ...driver.durableState, log: null };
   }
 
   async entries(
@@ -286,7 +286,7 @@ export class Api implements LatticeApi {
     if (records.length < certificates.length)
       return { ok: false, reason: 'One of these was not signed by the key in AETHEL_OPERATOR_KEY.' };
     driver.dispatch({ type: 'certified', records });
-    if (!(await driver.settled()) && driver.failure !== null) throw driver.failure;
+    if (!(await driver.flushed()) && driver.failure !== null) throw driver.failure;
     const isKept = records.every(({ id }) => core.state.record(id) !== null);
     if (isKept) return { ok: true };
     return { ok: false, reason: 'The operator signed something newer before, or its clock is wrong.' };

@@ -19,7 +19,7 @@ import type { Driver } from './driver.ts';
 
 /** What a backup reads, and the identity that signs its root. */
 export interface BackupModules {
-  readonly driver: Pick<Driver, 'failure' | 'now' | 'onChange' | 'settled'>;
+  readonly driver: Pick<Driver, 'failure' | 'now' | 'onChange' | 'flushed'>;
   readonly state: StateView;
   readonly identity: Identity;
   readonly clock: Pick<Clock, 'after'>;
@@ -66,15 +66,15 @@ export async function* writeBackup(
   const { driver } = modules;
   // No record leaves before it is durable: after a crash, this node might sign another one with its sequence (ADR 2).
   const waiting: HeldPage[] = [];
-  const durable = async ({ bytes, settled }: HeldPage): Promise<Uint8Array> => {
-    if (!(await settled)) throw driver.failure ?? new Error('the store refuses records');
+  const durable = async ({ bytes, flushed }: HeldPage): Promise<Uint8Array> => {
+    if (!(await flushed)) throw driver.failure ?? new Error('the store refuses records');
     return bytes;
   };
   for await (const bytes of pagesOf(modules, held, options)) {
-    const page: HeldPage = { bytes, settled: driver.settled() };
-    void Promise.resolve(page.settled).then((isDurable) => (page.settled = isDurable));
+    const page: HeldPage = { bytes, flushed: driver.flushed() };
+    void Promise.resolve(page.flushed).then((isDurable) => (page.flushed = isDurable));
     waiting.push(page);
-    while (typeof waiting[0]?.settled === 'boolean' || waiting.length > options.heldPages)
+    while (typeof waiting[0]?.flushed === 'boolean' || waiting.length > options.heldPages)
       yield* waiting.splice(0, 1).map(durable);
   }
   for (const page of waiting) yield durable(page);
@@ -83,7 +83,7 @@ export async function* writeBackup(
 interface HeldPage {
   readonly bytes: Uint8Array;
   /** whether its records became durable; a promise while that is unknown */
-  settled: boolean | Promise<boolean>;
+  flushed: boolean | Promise<boolean>;
 }
 
 async function* pagesOf(
@@ -104,7 +104,7 @@ async function* pagesOf(
     changes += 1;
     for (const key of keys) changed.add(key);
   });
-  async function* tellChanged(keysLeft: number): AsyncGenerator<Uint8Array, void, undefined> {
+  async function* writeChanged(keysLeft: number): AsyncGenerator<Uint8Array, void, undefined> {
     let fewest = Infinity;
     let stalled = 0;
     while (changed.size > keysLeft) {
@@ -112,7 +112,7 @@ async function* pagesOf(
       fewest = Math.min(fewest, changed.size);
       if (changed.size > options.waitingKeys || stalled > options.stalledPages)
         throw new Error('the reader of the backup is slower than the writers');
-      yield tellAnew(writer, state, changed, options.pageBytes, isReadable);
+      yield writeAnew(writer, state, changed, options.pageBytes, isReadable);
       await new Promise<void>((resolve) => setImmediate(resolve));
     }
   }
@@ -125,20 +125,20 @@ async function* pagesOf(
       const startedAt = performance.now();
       const page = pageAfter(state, state.liveDots(seen, after), options.pageBytes);
       after = page.next;
-      const bytes = tellPage(writer, page.records.filter(isReadable), held);
+      const bytes = appendPage(writer, page.records.filter(isReadable), held);
       const workedMs = performance.now() - startedAt;
       yield bytes;
       const factor = changes > changesBefore ? options.pauseBusy : options.pauseQuiet;
       changesBefore = changes;
       const pauseMs = Math.min(options.pauseMsMax, Math.ceil(workedMs * factor));
       await new Promise<void>((resolve) => clock.after(pauseMs, resolve));
-      yield* tellChanged(options.laterKeys);
+      yield* writeChanged(options.laterKeys);
     } while (after !== null);
-    yield* tellChanged(options.lastKeys);
+    yield* writeChanged(options.lastKeys);
     const parts: Uint8Array[] = [];
     // A member may have returned some of them meanwhile.
     for (const key of damaged) changed.add(key);
-    while (changed.size > 0) parts.push(tellAnew(writer, state, changed, options.pageBytes, isReadable));
+    while (changed.size > 0) parts.push(writeAnew(writer, state, changed, options.pageBytes, isReadable));
     const lost = [...damaged].flatMap((key) => state.live(key).filter((record) => !isWhole(record)));
     const omitted = [...new Set(lost.map(({ key }) => key))];
     for (let at = 0; at < omitted.length; at += OMITTED_PER_PART)
@@ -173,7 +173,7 @@ function pageAfter(
   return { records, next: null };
 }
 
-function tellPage(writer: BackupWriter, records: readonly SignedRecord[], held: Held): Uint8Array {
+function appendPage(writer: BackupWriter, records: readonly SignedRecord[], held: Held): Uint8Array {
   const isHeld = ({ dot }: SignedRecord): boolean => dot.sequence <= (held.get(dot.author) ?? 0);
   const ids = records.filter(isHeld).map(({ id }) => id);
   if (ids.length === 0) return writer.records(records);
@@ -181,7 +181,7 @@ function tellPage(writer: BackupWriter, records: readonly SignedRecord[], held: 
 }
 
 /** Removes keys from the set, and encodes their current live records. */
-function tellAnew(
+function writeAnew(
   writer: BackupWriter,
   state: StateView,
   changed: Set<string>,

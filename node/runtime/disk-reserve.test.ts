@@ -41,26 +41,26 @@ describe('members’ records', () => {
   it('count until they are durable', async () => {
     const reserve = reserveOf({ room: 32, used: 100, live: 100 });
     const durable = Promise.withResolvers<boolean>();
-    reserve.follow({ settled: () => durable.promise, eventuallySettled: () => durable.promise });
-    expect(reserve.take(large)).toBe(true);
+    reserve.follow({ flushed: () => durable.promise, eventuallyFlushed: () => durable.promise });
+    expect(reserve.tryReserve(large)).toBe(true);
     await setImmediate();
-    expect([reserve.take(large), await accepts(reserve, PUT)]).toEqual([false, false]);
+    expect([reserve.tryReserve(large), await accepts(reserve, PUT)]).toEqual([false, false]);
     durable.resolve(true);
     await setImmediate();
-    expect(reserve.take(large)).toBe(true);
+    expect(reserve.tryReserve(large)).toBe(true);
   });
 
   it('are not refused near the limit because earlier ones wait for a deferred flush', async () => {
     const reserve = reserveOf({ room: 32, used: 100, live: 100 });
     let flush = Promise.withResolvers<boolean>();
-    const settled = (): boolean => {
+    const flushed = (): boolean => {
       flush.resolve(true);
       flush = Promise.withResolvers();
       return true;
     };
-    reserve.follow({ settled, eventuallySettled: () => flush.promise });
+    reserve.follow({ flushed, eventuallyFlushed: () => flush.promise });
     for (let step = 0; step < 200; step += 1) {
-      expect(reserve.take(small)).toBe(true);
+      expect(reserve.tryReserve(small)).toBe(true);
       await setImmediate();
     }
   });
@@ -68,13 +68,13 @@ describe('members’ records', () => {
   it('may use the reserve under reserved keys', () => {
     const reserve = reserveOf({ room: 5, used: 100, live: 100 });
     const reserved = { ...small, key: auditEndKey(testIdentity(1).id) };
-    expect([reserve.take(small), reserve.take(reserved)]).toEqual([false, true]);
+    expect([reserve.tryReserve(small), reserve.tryReserve(reserved)]).toEqual([false, true]);
   });
 
   it('are requested again when a sixteenth of the store fits, not when one record does', () => {
     const disk = { room: 31, used: 100, live: 100 };
     const reserve = reserveOf(disk);
-    reserve.take(large);
+    reserve.tryReserve(large);
     const roomy = [31, 36, 38].map((room) => {
       disk.room = room;
       return reserve.hasHeadroom();
@@ -90,7 +90,7 @@ describe('members’ records', () => {
     (_, record, hasHeadroom) => {
       const disk = { room: 8, used: 100, live: 100 };
       const reserve = reserveOf(disk);
-      expect(reserve.take(record)).toBe(false);
+      expect(reserve.tryReserve(record)).toBe(false);
       disk.live = 50;
       expect(reserve.hasHeadroom()).toBe(hasHeadroom);
     },

@@ -26,7 +26,7 @@ export interface DiskReserveModules {
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-type Flushes = Pick<Driver, 'eventuallySettled' | 'settled'>;
+type Flushes = Pick<Driver, 'eventuallyFlushed' | 'flushed'>;
 
 /** From this share of a quota or of the disk on, the node warns. A guess. */
 export const NEARLY_FULL = 0.85;
@@ -81,7 +81,7 @@ export class DiskReserve implements DiskQuota {
 
   /** Calls `write` if the entries fit. Otherwise it rejects with the code DISK_RESERVE, and nothing is written. */
   guard<T>(entries: readonly WriteEntry[], write: () => Promise<T>): Promise<T> {
-    const bytes = this.#admit(entries, false);
+    const bytes = this.#reserve(entries, false);
     if (bytes === null)
       return Promise.reject(
         new StorageFailedError({
@@ -105,8 +105,8 @@ export class DiskReserve implements DiskQuota {
   }
 
   /** Reserved keys may use the reserve as deletes do, so that a full node still learns who is a member. */
-  take(record: Entry): boolean {
-    const bytes = this.#admit([record], isReserved(record.key));
+  tryReserve(record: Entry): boolean {
+    const bytes = this.#reserve([record], isReserved(record.key));
     if (bytes === null) {
       if (this.#refused !== 'small') this.#refused = fitsInPage(record) ? 'small' : 'large';
       return false;
@@ -142,12 +142,12 @@ export class DiskReserve implements DiskQuota {
   async #releaseStep(): Promise<void> {
     const bytes = this.#stepBytes;
     this.#stepBytes = 0;
-    await (this.#isTight ? this.#driver?.settled() : this.#driver?.eventuallySettled());
+    await (this.#isTight ? this.#driver?.flushed() : this.#driver?.eventuallyFlushed());
     this.#pendingBytes -= bytes;
   }
 
   /** @returns how many bytes the entries may take; null: they do not fit */
-  #admit(entries: readonly Entry[], mayUseReserve: boolean): number | null {
+  #reserve(entries: readonly Entry[], mayUseReserve: boolean): number | null {
     const { clock, hasKey } = this.#modules;
     if (clock.monotonicMs() - this.#measuredAtMs > MEASUREMENT_MS_MAX) this.#measure();
     if (this.#space === null) return 0;

@@ -90,7 +90,7 @@ describe('the driver', () => {
     store.finish();
     expect(await stalled).toMatchObject({ ok: true });
     expect(await late).toMatchObject({ ok: false, reason: 'late' });
-    expect(await driver.settled()).toBe(true);
+    expect(await driver.flushed()).toBe(true);
     expect(store.batches).toHaveLength(1);
   });
 
@@ -289,14 +289,14 @@ describe('the driver', () => {
     const writing = driver.write([{ key: 'k', value: '1' }], null);
     await store.asked(1);
     let isSettled = false;
-    const settling = Promise.resolve(driver.settled()).then(() => {
+    const settling = Promise.resolve(driver.flushed()).then(() => {
       isSettled = true;
     });
     await turn();
     expect(isSettled).toBe(false);
     store.finish();
     await Promise.all([writing, settling]);
-    await driver.settled();
+    await driver.flushed();
   });
 
   it('lets only reads of the changed key wait for a flush, and only a limited number', async () => {
@@ -333,7 +333,7 @@ describe('the driver', () => {
     await store.asked(2);
     expect(store.batches[1]).toEqual(store.batches[0]);
     store.finish();
-    await driver.settled();
+    await driver.flushed();
     await turn();
     expect(driver.failure).toBeNull();
     const after = driver.write([{ key: 'm', value: '1' }], null);
@@ -357,7 +357,7 @@ describe('the driver', () => {
         driver.write([{ key: 'l', value: '3' }], null),
       ]);
       await store.asked(2);
-      const waiting = driver.settled();
+      const waiting = driver.flushed();
       store.fail(new Error('disk full'));
       const outcomes = await refused;
       expect(outcomes.map(({ status }) => status)).toEqual(['rejected', 'rejected']);
@@ -367,10 +367,10 @@ describe('the driver', () => {
 
     it('shows each key as the disk has it, at once', async () => {
       const { driver } = await failing();
-      expect(await driver.settled()).toBe(false);
+      expect(await driver.flushed()).toBe(false);
       expect(driver.durable('k').view?.winner.value).toBe('1');
       expect(driver.durable('l')).toEqual({ view: null, version: null });
-      expect(driver.unsettledKeys()).toEqual(['k', 'l']);
+      expect(driver.unflushedKeys()).toEqual(['k', 'l']);
     });
 
     it('answers members without undurable records and without a claim to have seen them', async () => {
@@ -424,9 +424,9 @@ describe('the driver', () => {
       await store.asked(3);
       store.finish();
       await turn();
-      expect(await driver.settled()).toBe(true);
+      expect(await driver.flushed()).toBe(true);
       expect(driver.durable('k').view?.winner.value).toBe('2');
-      expect(driver.unsettledKeys()).toEqual([]);
+      expect(driver.unflushedKeys()).toEqual([]);
     });
   });
 
@@ -486,7 +486,7 @@ describe('the driver', () => {
     const entries = Array.from({ length: 30 }, (_, n) => ({ key: `k${n}`, value }));
     void driver.write(entries, null, { need: 2, timeoutMs: 1_000 });
     await turn();
-    await driver.settled();
+    await driver.flushed();
     await turn();
     const asks = sent.filter((effect) => effect.type === 'ask');
     expect(asks.length).toBeGreaterThan(0);
@@ -629,7 +629,7 @@ describe('gossiped records', () => {
 
   it('are flushed at once by a quiet node, and then once in an interval', async () => {
     const { driver, clock, stored } = await deferring();
-    const settled = driver.eventuallySettled();
+    const settled = driver.eventuallyFlushed();
     clock.pass(lazyMs - 1);
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(4) });
     expect(await stored()).toEqual(['k1']);
@@ -684,7 +684,7 @@ describe('gossiped records', () => {
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(1) });
     await store.asked(1);
     driver.dispatch({ type: 'gossip', peer, records: recordsOf(2) });
-    void driver.settled();
+    void driver.flushed();
     store.finish();
     await store.asked(2);
     expect(store.batches.map(keysOf)).toEqual([['k1'], ['k2']]);

@@ -99,7 +99,7 @@ export class Driver {
   readonly #changeListeners = new Set<(keys: Iterable<string>) => void>();
   #nextRequest = 1;
   #nextExchange = 1;
-  #takesWrites = true;
+  #acceptsWrites = true;
   /** called whenever the last waiting write gets its answer */
   #onWritesAnswered = (): void => undefined;
   #isStopping = false;
@@ -111,17 +111,17 @@ export class Driver {
       {
         ...modules,
         step: (writes) => this.dispatch({ type: 'write', writes }),
-        perform: (effect) => this.#tell(effect),
-        performDurable: (effect) => this.#tellDurable(effect),
-        refuse: (request, failure) => this.#takeWrite(request)?.reject(failure),
+        perform: (effect) => this.#send(effect),
+        performDurable: (effect) => this.#sendDurable(effect),
+        refuse: (request, failure) => this.#removeWrite(request)?.reject(failure),
       },
       options.groupCommit,
     );
   }
 
   /** False from the moment a stop begins. */
-  get takesWrites(): boolean {
-    return this.#takesWrites;
+  get acceptsWrites(): boolean {
+    return this.#acceptsWrites;
   }
 
   /** Why the store refuses writes; null when it accepts them. Nothing was acknowledged since the failure. */
@@ -200,9 +200,9 @@ export class Driver {
     return exchange;
   }
 
-  /** See `GroupCommit.settled`. When it is false, `durable` returns what may be shown. */
-  settled(): boolean | Promise<boolean> {
-    return this.#groupCommit.settled();
+  /** See `GroupCommit.flushed`. When it is false, `durable` returns what may be shown. */
+  flushed(): boolean | Promise<boolean> {
+    return this.#groupCommit.flushed();
   }
 
   /** See `GroupCommit.hurry`. */
@@ -210,9 +210,9 @@ export class Driver {
     this.#groupCommit.hurry();
   }
 
-  /** See `GroupCommit.eventuallySettled`. */
-  eventuallySettled(): boolean | Promise<boolean> {
-    return this.#groupCommit.eventuallySettled();
+  /** See `GroupCommit.eventuallyFlushed`. */
+  eventuallyFlushed(): boolean | Promise<boolean> {
+    return this.#groupCommit.eventuallyFlushed();
   }
 
   /** See `GroupCommit.durableState`. */
@@ -226,13 +226,13 @@ export class Driver {
   }
 
   /** Whether the last change of this key is durable. */
-  isSettled(key: string): boolean {
-    return this.#groupCommit.isSettled(key);
+  isDurable(key: string): boolean {
+    return this.#groupCommit.isDurable(key);
   }
 
   /** Keys whose last change is not durable. */
-  unsettledKeys(): readonly string[] {
-    return this.#groupCommit.unsettledKeys();
+  unflushedKeys(): readonly string[] {
+    return this.#groupCommit.unflushedKeys();
   }
 
   /**
@@ -246,7 +246,7 @@ export class Driver {
 
   /** Accepts no more writes, and waits up to `limitMs` for the answers of the others. Timers go on: `w=` needs them. */
   async finishWrites(limitMs: number): Promise<void> {
-    this.#takesWrites = false;
+    this.#acceptsWrites = false;
     if (this.#writes.size === 0) return;
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onWritesAnswered = resolve;
@@ -255,7 +255,7 @@ export class Driver {
 
   /** Accepts no more writes, makes durable what was stepped and performs its effects, then ends the timers. */
   async stop(drainMs: number): Promise<void> {
-    this.#takesWrites = false;
+    this.#acceptsWrites = false;
     this.#isStopping = true;
     this.#groupCommit.stop();
     this.dispatch({ type: 'timer', timer: 'gossip' });
@@ -263,7 +263,7 @@ export class Driver {
     const tooLate = new Promise<void>((resolve) => {
       cancel = this.#modules.clock.after(drainMs, resolve);
     });
-    await Promise.race([this.settled(), tooLate]);
+    await Promise.race([this.flushed(), tooLate]);
     cancel();
     for (const stop of this.#timers.values()) stop();
     this.#timers.clear();
@@ -277,7 +277,7 @@ export class Driver {
 
   #write(write: Omit<WriteRequest, 'request'>): Promise<WriteAnswer> {
     return new Promise((resolve, reject) => {
-      if (!this.#takesWrites) throw new NodeStoppingError({ mayBeWritten: false });
+      if (!this.#acceptsWrites) throw new NodeStoppingError({ mayBeWritten: false });
       if (this.failure !== null) throw this.failure;
       const request = this.#nextRequest++;
       this.#writes.set(request, { write: { resolve, reject } });
@@ -285,7 +285,7 @@ export class Driver {
     });
   }
 
-  #takeWrite(request: number): Write | null {
+  #removeWrite(request: number): Write | null {
     const entry = this.#writes.get(request);
     if (entry === undefined) return null;
     const { write } = entry;
@@ -335,10 +335,10 @@ export class Driver {
   }
 
   /** Performs an effect whose records are durable. */
-  #tell(effect: HeldEffect): void {
+  #send(effect: HeldEffect): void {
     switch (effect.type) {
       case 'reply':
-        this.#takeWrite(effect.request)?.resolve({ ...effect.outcome, root: this.durableState.root });
+        this.#removeWrite(effect.request)?.resolve({ ...effect.outcome, root: this.durableState.root });
         return;
       case 'answer':
         return this.#answer(effect.exchange, effect.message);
@@ -362,12 +362,12 @@ export class Driver {
   }
 
   /** Performs an effect without the records that are not durable. A member that offered records is refused. */
-  #tellDurable(effect: RecordEffect | Acknowledging): void {
+  #sendDurable(effect: RecordEffect | Acknowledging): void {
     if (effect.type === 'acknowledge' || effect.type === 'relay') return;
     if (effect.type === 'answer' && this.#offers.has(effect.exchange))
       return this.#answer(effect.exchange, null);
     const told = withoutUndurable(withRoot(effect, this.durableState.root), this.#groupCommit.undurable());
-    if (told !== null) this.#tell(told);
+    if (told !== null) this.#send(told);
     else if (effect.type === 'ask') this.#unasked(effect, 'not_durable');
   }
 
@@ -411,9 +411,9 @@ export class Driver {
         this.dispatch({ type: 'timer', timer });
       };
       // Otherwise collection outruns the disk, and clients' writes wait in flushes of thousands of tombstones.
-      const settled = timer === 'collect' ? this.settled() : true;
-      if (typeof settled === 'boolean') fire();
-      else void settled.then(() => setImmediate(fire));
+      const flushed = timer === 'collect' ? this.flushed() : true;
+      if (typeof flushed === 'boolean') fire();
+      else void flushed.then(() => setImmediate(fire));
     });
     this.#timers.set(timer, cancel);
   }

@@ -202,13 +202,13 @@ export class GroupCommit {
    *
    * @returns false when the store refuses writes
    */
-  settled(): boolean | Promise<boolean> {
+  flushed(): boolean | Promise<boolean> {
     this.hurry();
-    return this.eventuallySettled();
+    return this.eventuallyFlushed();
   }
 
-  /** Like `settled`, but gossiped records go on waiting for others. */
-  eventuallySettled(): boolean | Promise<boolean> {
+  /** Like `flushed`, but gossiped records go on waiting for others. */
+  eventuallyFlushed(): boolean | Promise<boolean> {
     if (this.#failure !== null) return false;
     const group = this.#open ?? this.#flushing;
     if (group === null) return true;
@@ -226,12 +226,12 @@ export class GroupCommit {
   }
 
   /** Whether the last change of this key is durable. */
-  isSettled(key: string): boolean {
+  isDurable(key: string): boolean {
     return this.#before(key) === undefined;
   }
 
   /** Keys whose last change is not durable. */
-  unsettledKeys(): readonly string[] {
+  unflushedKeys(): readonly string[] {
     return [...new Set(this.#groups().flatMap((group) => [...group.changedKeys()]))];
   }
 
@@ -296,7 +296,7 @@ export class GroupCommit {
       this.#flushing = null;
       this.#modules.onDurable?.(group);
       if (stepped > 0) this.#inFlight = stepped + this.#stepped + this.#writes.length;
-      await this.#tell(group.held);
+      await this.#performAll(group.held);
       for (const resolve of group.waiting) resolve(true);
     }
     this.#isBusy = false;
@@ -329,7 +329,7 @@ export class GroupCommit {
   }
 
   /** Writers get their answers first, because sending to members takes up to a millisecond. */
-  async #tell(held: readonly HeldEffect[]): Promise<void> {
+  async #performAll(held: readonly HeldEffect[]): Promise<void> {
     const { perform } = this.#modules;
     const others = held.filter(({ type }) => type !== 'reply');
     for (const effect of held) if (effect.type === 'reply') perform(effect);

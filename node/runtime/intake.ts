@@ -49,10 +49,10 @@ export class Intake {
 
   /** The sink to start a lung with. */
   sinkOf(lung: LungName): LungSink {
-    return (event) => this.#take(lung, event);
+    return (event) => this.#receive(lung, event);
   }
 
-  #take(lung: LungName, event: LungEvent): void {
+  #receive(lung: LungName, event: LungEvent): void {
     const { driver, scheduler } = this.#modules;
     switch (event.type) {
       case 'link': {
@@ -61,9 +61,9 @@ export class Intake {
         return driver.dispatch({ type: 'link', peer: event.peer, lung, state: event.state, reason });
       }
       case 'heard': {
-        const hear = (): void => driver.dispatch({ ...event, lung });
+        const dispatch = (): void => driver.dispatch({ ...event, lung });
         // Over HTTP the request itself costs more than this step. A dropped heartbeat follows one that was heard.
-        return lung === 'http' ? hear() : void scheduler.tryNow(event.peer, hear);
+        return lung === 'http' ? dispatch() : void scheduler.tryNow(event.peer, dispatch);
       }
       case 'silent':
         return driver.dispatch({ type: 'silent', peer: event.peer, lung, reason: event.reason });

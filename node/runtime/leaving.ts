@@ -12,7 +12,7 @@ import type { Driver } from './driver.ts';
 
 /** What leaving needs; `end` ends the process. */
 export interface LeavingModules {
-  readonly driver: Pick<Driver, 'announceShutdown' | 'settled'>;
+  readonly driver: Pick<Driver, 'announceShutdown' | 'flushed'>;
   readonly core: Pick<ReadView, 'members' | 'peers' | 'state'>;
   readonly clock: Clock;
   /** ends the process; the caller's response is sent first */
@@ -56,7 +56,7 @@ export class Leaving {
     const { counted, activeView } = core.members();
     const others = Math.min(counted - 1, activeView?.length ?? Infinity);
     if (others === 0) return 'No other member is known that could keep the data.';
-    await driver.settled();
+    await driver.flushed();
     const majority = needOf('majority', others);
     const giveUpAt = clock.monotonicMs() + HAND_OVER_MS;
     const [having, storing] = [new Set<NodeId>(), new Set<NodeId>()];

@@ -12,9 +12,9 @@ import type { Driver } from './driver.ts';
 import type { Intake } from './intake.ts';
 
 /** Longest wait until the others have heard that this node stops, ms. Usually a few ms. */
-const REST_TOLD_MS = 1_000;
+const STOP_ACKS_MS = 1_000;
 /** Longest wait for the acknowledgements of running writes, ms. It runs beside the wait above. */
-const WRITES_ANSWERED_MS = REST_TOLD_MS;
+const WRITES_ANSWERED_MS = STOP_ACKS_MS;
 /** Minimum time for the last flush, ms, even if members and clients used up `drainMs`. A flush takes a few ms. */
 const DRAIN_MS_MIN = 500;
 
@@ -128,7 +128,7 @@ export class Lifecycle {
     const need = reachable();
     if (need < 2) return;
     try {
-      const answer = await driver.announceShutdown('rests', { need, timeoutMs: REST_TOLD_MS });
+      const answer = await driver.announceShutdown('stopped', { need, timeoutMs: STOP_ACKS_MS });
       logger.debug('said that this node stops', { tag: 'STARTUP', heard: answer.ok });
     } catch (error) {
       logger.debug('stopping without notifying the members', { tag: 'STARTUP', reason: String(error) });

@@ -15,7 +15,7 @@ import { compareBytes, keyPageOf, mergedKeys, pageOf, type Page, type PageLimits
 /** The state, and the driver that knows what is durable. */
 export interface ListingModules {
   readonly core: Pick<ReadView, 'state'>;
-  readonly driver: Pick<Driver, 'durable' | 'settled' | 'unsettledKeys'>;
+  readonly driver: Pick<Driver, 'durable' | 'flushed' | 'unflushedKeys'>;
 }
 
 /** Lists keys and entries, and shows only what is durable. */
@@ -30,7 +30,7 @@ export class Listing {
     const { driver, core } = this.#modules;
     const { state } = core;
     const page = pageOf(this.#keys(listed), limits, (key) => entryOf(seenOf(key, state.live(key))));
-    return (await driver.settled()) ? page : this.durableEntries(listed, limits);
+    return (await driver.flushed()) ? page : this.durableEntries(listed, limits);
   }
 
   /** Keys that have a value. No value is read. */
@@ -38,7 +38,7 @@ export class Listing {
     const { driver, core } = this.#modules;
     const { state } = core;
     const page = keyPageOf(this.#keys(listed), limit, (key) => state.hasValue(key));
-    if (await driver.settled()) return page;
+    if (await driver.flushed()) return page;
     return keyPageOf(this.#durableKeys(listed), limit, (key) => driver.durable(key).version !== null);
   }
 
@@ -58,9 +58,9 @@ export class Listing {
       return this.durableEntries(listed, { ...limits, isLenient: false });
     } catch (error) {
       if (!(error instanceof NodeHealingError)) throw error;
-      const settled = this.#modules.driver.settled();
-      if (typeof settled === 'boolean') return this.durableEntries(listed, limits);
-      void settled.then(retry);
+      const flushed = this.#modules.driver.flushed();
+      if (typeof flushed === 'boolean') return this.durableEntries(listed, limits);
+      void flushed.then(retry);
       return null;
     }
   }
@@ -75,9 +75,9 @@ export class Listing {
     const { driver } = this.#modules;
     const { isReverse = false, areReserved = false } = listed;
     const order = isReverse ? (a: string, b: string): number => compareBytes(b, a) : compareBytes;
-    const unsettled = driver
-      .unsettledKeys()
+    const unflushed = driver
+      .unflushedKeys()
       .filter((key) => isReserved(key) === areReserved && isWithin(key, listed));
-    return mergedKeys(this.#keys(listed), unsettled.toSorted(order), order);
+    return mergedKeys(this.#keys(listed), unflushed.toSorted(order), order);
   }
 }

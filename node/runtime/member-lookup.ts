@@ -31,7 +31,7 @@ export interface MemberLookupOptions {
   /** Pause between two questions while a member is new or missing, in ms, ±25 %. Default 5000. */
   readonly askEveryMs: number;
   /** The pause otherwise. Default 60000. */
-  readonly restEveryMs: number;
+  readonly idleEveryMs: number;
   /** Pause after a member was met, in ms, ±25 %, so that discovery comes first. Default 2000. */
   readonly firstMs: number;
   /** Addresses accepted from one answer, and within a minute. Default 16 and 64: each costs at most three dials. */
@@ -41,7 +41,7 @@ export interface MemberLookupOptions {
 
 export const MEMBER_LOOKUP_DEFAULTS: MemberLookupOptions = {
   askEveryMs: 5_000,
-  restEveryMs: 60_000,
+  idleEveryMs: 60_000,
   firstMs: 2_000,
   addressesPerAnswerMax: 16,
   addressesPerMinuteMax: 64,
@@ -97,9 +97,9 @@ export class MemberLookup {
     const told = peer === null ? null : await this.#modules.ask(peer);
     this.#isAsking = false;
     if (this.#isStopped) return;
-    if (peer !== null && told !== null) this.#take(told, peer);
-    const { askEveryMs, restEveryMs } = this.#options;
-    this.#askIn(this.#fresh.size > 0 || this.#modules.isMissing() ? askEveryMs : restEveryMs);
+    if (peer !== null && told !== null) this.#addAll(told, peer);
+    const { askEveryMs, idleEveryMs } = this.#options;
+    this.#askIn(this.#fresh.size > 0 || this.#modules.isMissing() ? askEveryMs : idleEveryMs);
   }
 
   /** New members first, then all others. */
@@ -112,7 +112,7 @@ export class MemberLookup {
     return peer;
   }
 
-  #take(told: readonly ToldMember[], source: NodeId): void {
+  #addAll(told: readonly ToldMember[], source: NodeId): void {
     const { self, reached, passive = () => [] } = this.#modules;
     const known = new Set([self, ...reached(), ...passive()]);
     const addresses = told.flatMap((member) => (known.has(member.peer) ? [] : member.addresses));

@@ -28,19 +28,19 @@ export class Reads {
    */
   read(key: string, isForProof = false): ReadEntry | null | Promise<ReadEntry | null> {
     const { driver, core } = this.#modules;
-    if (driver.isSettled(key)) return entryIn(key, core.state.live(key));
+    if (driver.isDurable(key)) return entryIn(key, core.state.live(key));
     const mayWait = driver.failure === null && (isForProof || this.#waitingBytes < WAITING_BYTES_MAX);
-    return mayWait ? this.#readWhenSettled(key) : entryOf(driver.durable(key));
+    return mayWait ? this.#readWhenDurable(key) : entryOf(driver.durable(key));
   }
 
-  async #readWhenSettled(key: string): Promise<ReadEntry | null> {
+  async #readWhenDurable(key: string): Promise<ReadEntry | null> {
     const { driver, core } = this.#modules;
     const live = core.state.live(key);
     const entry = entryIn(key, live);
     const bytes = live.reduce((sum, record) => sum + record.bytes.length, REQUEST_BYTES);
     this.#waitingBytes += bytes;
-    const isSettled = await driver.settled();
+    const isDurable = await driver.flushed();
     this.#waitingBytes -= bytes;
-    return isSettled ? entry : entryOf(driver.durable(key));
+    return isDurable ? entry : entryOf(driver.durable(key));
   }
 }

@@ -336,7 +336,7 @@ class World {
   async settle(): Promise<void> {
     for (;;) {
       await turn();
-      if ((await this.driver.settled()) && this.driver.unsettledKeys().length === 0) return;
+      if ((await this.driver.flushed()) && this.driver.unflushedKeys().length === 0) return;
     }
   }
 }

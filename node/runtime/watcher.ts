@@ -65,8 +65,8 @@ export class Watcher implements Watch {
       this.#begin(changes.end, '');
       told.push({ type: 'snapshot', cursor: this.cursor });
     }
-    const left = this.#tellChanges(told, bytesMax);
-    if (this.#last !== null && left > 0) this.#tellPage(told, this.#last, left);
+    const left = this.#appendChanges(told, bytesMax);
+    if (this.#last !== null && left > 0) this.#appendPage(told, this.#last, left);
     return told;
   }
 
@@ -82,7 +82,7 @@ export class Watcher implements Watch {
   }
 
   /** @returns how many bytes are left; 0: there may be more changes */
-  #tellChanges(told: Watched[], bytesMax: number): number {
+  #appendChanges(told: Watched[], bytesMax: number): number {
     const { changes } = this.#modules;
     let left = bytesMax;
     while (this.#position < changes.end) {
@@ -101,7 +101,7 @@ export class Watcher implements Watch {
   }
 
   /** All changes so far have been sent, so the page shows the state after them. */
-  #tellPage(told: Watched[], last: string, bytesMax: number): void {
+  #appendPage(told: Watched[], last: string, bytesMax: number): void {
     const range = inBoth(keysWithPrefix(this.#prefix), keysBehind(last));
     const limits = { limit: PAGE_ENTRIES, bytesMax, isLenient: this.#modules.isLenient ?? false };
     const page = this.#modules.listing.durableEntriesOrLater(range, limits, this.#wake);

@@ -45,7 +45,7 @@ export function verifyBatch(memory: ArrayBuffer): void {
 }
 
 /** @returns one verdict for each signature of the batch */
-export function takeVerdicts(memory: ArrayBuffer, signed: readonly Signed[]): readonly boolean[] {
+export function readVerdicts(memory: ArrayBuffer, signed: readonly Signed[]): readonly boolean[] {
   const batch = new Uint8Array(memory);
   let at = COUNT_BYTES;
   return signed.map(({ message }) => {

@@ -14,7 +14,7 @@ import {
   type VerifiedRecord,
 } from '../protocol/state/record.ts';
 import { BatchThread } from './batch-thread.ts';
-import { batchBytes, takeVerdicts, writeBatch } from './signature-batch.ts';
+import { batchBytes, readVerdicts, writeBatch } from './signature-batch.ts';
 import { VerifiedCommitCache, signaturesOf } from './signatures.ts';
 
 /** How many threads there are, and when they are used. */
@@ -99,7 +99,7 @@ export class VerifyingThreads implements Verifier {
     const memory = thread.memoryOf(batchBytes(signed));
     writeBatch(memory, signed);
     thread.send(memory, (verified) =>
-      told(verified === null ? signed.map(verifySigned) : takeVerdicts(verified, signed)),
+      told(verified === null ? signed.map(verifySigned) : readVerdicts(verified, signed)),
     );
   }
 

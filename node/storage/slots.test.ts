@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { takeSlot, type Slot } from './slots.ts';
+import { acquireSlot, type Slot } from './slots.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { itInFull } from '../../test/support/volume.ts';
 import { StorageFailedError } from '../errors.ts';
@@ -27,7 +27,7 @@ describe('slots', () => {
   });
 
   const take = async (place: number | null = null, patienceMs = 50): Promise<Slot> => {
-    const slot = await takeSlot({ dir, place, patienceMs });
+    const slot = await acquireSlot({ dir, place, patienceMs });
     held.push(slot);
     return slot;
   };
@@ -94,7 +94,7 @@ describe('slots', () => {
 
   it('with state are left to their previous owners by a replica that starts earlier', async () => {
     leave(0, 1);
-    const newcomer = takeSlot({ dir, place: 2, patienceMs: 20_000 });
+    const newcomer = acquireSlot({ dir, place: 2, patienceMs: 20_000 });
     expect((await take(1)).number).toBe(1);
     expect((await take(0)).number).toBe(0);
     held.push(await newcomer);
@@ -103,7 +103,7 @@ describe('slots', () => {
 
   it('need a directory that can be created', async () => {
     writeFileSync(join(parent, 'file'), '');
-    const taken = takeSlot({ dir: join(parent, 'file'), place: null });
+    const taken = acquireSlot({ dir: join(parent, 'file'), place: null });
     await expect(taken).rejects.toMatchObject({ constructor: StorageFailedError });
   });
 

@@ -54,7 +54,7 @@ const {
 } = STORAGE_OPTIONS;
 
 /** @throws StorageFailedError */
-export async function takeSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOptions): Promise<Slot> {
+export async function acquireSlot({ dir, place, patienceMs = PATIENCE_MS }: SlotOptions): Promise<Slot> {
   makeDirectory(dir);
   const locks = new SlotLocks(dir);
   try {
@@ -80,7 +80,7 @@ class SlotLocks {
   }
 
   /** @returns whether the slot is ours now. @throws StorageFailedError */
-  take(slot: number): boolean {
+  tryLock(slot: number): boolean {
     try {
       const unlock = this.#held.get(slot) ?? tryLock(this.#file, slot);
       if (unlock !== null) this.#held.set(slot, unlock);
@@ -107,10 +107,10 @@ class SlotLocks {
 /** Locks the chosen slot and releases all others that it checked. */
 function choose(locks: SlotLocks, dir: string, place: number | null, isPatient: boolean): number | 'wait' {
   const withState = slotsWithState(dir);
-  const isOurs = place !== null && place < SLOTS_MAX && locks.take(place);
+  const isOurs = place !== null && place < SLOTS_MAX && locks.tryLock(place);
   if (isOurs && withState.includes(place)) return place;
   const candidates = place === null ? lastWrittenFirst(dir, withState) : withState;
-  const left = candidates.find((slot) => slot !== place && locks.take(slot));
+  const left = candidates.find((slot) => slot !== place && locks.tryLock(slot));
   if (left === undefined) return isOurs ? place : lowestFree(locks, dir);
   if (isOurs) locks.give(place);
   if (!isOurs || !isPatient) return left;
@@ -127,16 +127,16 @@ function lastWrittenFirst(dir: string, slots: readonly number[]): readonly numbe
 }
 
 function lowestFree(locks: SlotLocks, dir: string): number {
-  for (let slot = 0; slot < SLOTS_MAX; slot += 1) if (locks.take(slot)) return slot;
+  for (let slot = 0; slot < SLOTS_MAX; slot += 1) if (locks.tryLock(slot)) return slot;
   throw new StorageFailedError({ code: 'EAGAIN', detail: `all ${SLOTS_MAX} slots of ${dir} are taken` });
 }
 
 async function inTurn<T>(locks: SlotLocks, run: () => T): Promise<T> {
   const waitUntil = performance.now() + TURN_MAX_MS;
-  let isOurTurn = locks.take(CHOOSING);
+  let isOurTurn = locks.tryLock(CHOOSING);
   while (!isOurTurn && performance.now() < waitUntil) {
     await sleep(1 + Math.random() * 10);
-    isOurTurn = locks.take(CHOOSING);
+    isOurTurn = locks.tryLock(CHOOSING);
   }
   try {
     return run();

@@ -104,8 +104,8 @@ describe('the HTTP lung', () => {
     const clock = { monotonicMs: () => 0 };
     const own = { self: ada.id, instance: 'a'.repeat(32), sinceMs: 1_000 };
     const detector = new DuplicateIdDetector({ ...own, clock, sign: (bytes) => ada.sign(bytes) });
-    detector.hear(bob.id, `${'b'.repeat(32)} 2000`, `${'c'.repeat(32)} 3000`);
-    detector.hear(bob.id, `${'d'.repeat(32)} 4000`, '');
+    detector.onHeaders(bob.id, `${'b'.repeat(32)} 2000`, `${'c'.repeat(32)} 3000`);
+    detector.onHeaders(bob.id, `${'d'.repeat(32)} 4000`, '');
     expect(detector.headersFor(bob.id)).toEqual(frozen('headers.json'));
     const flags = { isHealing: true, isCatchingUp: true, isWaiting: true };
     expect([PORT_HEADER, suffixOf(flags)]).toEqual(['aethel-port', ';healing;catching-up;waiting']);
@@ -126,7 +126,7 @@ it('derives the same keys', () => {
 it('writes the same reserved entries', () => {
   const entries = [
     ...(['admit', 'revoke', 'forget'] as const).map((word) => verdictEntry(ada.id, bob.id, word)),
-    ...(['leaving', 'rests', 'left'] as const).map((notice) => shutdownEntry(ada.id, notice)),
+    ...(['leaving', 'stopped', 'left'] as const).map((notice) => shutdownEntry(ada.id, notice)),
     ...new Zones({ self: ada.id, replica: { live: () => [] }, changed: () => undefined }, 'lisbon').due,
     suspectsEntry(ada.id, new Map([[bob.id, 7]])),
     auditEndEntry(ada.id, root),

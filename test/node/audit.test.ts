@@ -63,7 +63,7 @@ it(
       published: null,
       ends: () => undefined,
     });
-    forger.note({ action: 'switch', by: 'anna', from: null, detail: { mode: 'p2p' } });
+    forger.append({ action: 'switch', by: 'anna', from: null, detail: { mode: 'p2p' } });
     await forger.close();
     expect(await audit()).toEqual([7, expect.stringContaining('the last line is not signed by this node')]);
 

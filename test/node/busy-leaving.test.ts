@@ -33,7 +33,7 @@ itInFull.each([
     const signatures = others.map(({ id }) => ({ member: id, signature: new Uint8Array() }));
     const acknowledgements = [{ records: [], signatures }];
     const told = { ok: true, written: [], acks: 3, acknowledgements, root: core.state.root() } as const;
-    const driver = { settled: () => true, announceShutdown: async () => told };
+    const driver = { flushed: () => true, announceShutdown: async () => told };
     const outcomes: (string | null)[] = [];
 
     void new Leaving({ driver, core, clock, end() {} }).leave().then((reason) => outcomes.push(reason));

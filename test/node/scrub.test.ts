@@ -151,7 +151,7 @@ describe('the scrub', () => {
         return record;
       });
     const commit = async (): Promise<void> => {
-      const { put = [], remove = [] } = replica.takeChanges() ?? {};
+      const { put = [], remove = [] } = replica.drainChanges() ?? {};
       const meta = { sequence: 1, wallMs: 1, counter: 0, metadata: null };
       await storage.write({
         put: put.map(({ serial, record }) => ({ serial, bytes: keptForm(record) })),

@@ -33,7 +33,7 @@ export function testBackup(signed: readonly SignedRecord[] = BACKED_UP.slice(1))
 export function readBackup(bytes: Uint8Array, piece = bytes.length): BackupContent {
   const [reader, content] = [new BackupReader(), new BackupContent()];
   for (let at = 0; at < bytes.length; at += piece)
-    for (const part of reader.push(bytes.subarray(at, at + piece))) content.take(part);
+    for (const part of reader.push(bytes.subarray(at, at + piece))) content.add(part);
   reader.end();
   return content;
 }

@@ -54,7 +54,7 @@ export class Admission {
    *
    * @param claimsMember the routes for members have their own limits, and refuse false claims
    */
-  admit(response: ServerResponse, claimsMember: boolean, serve: Serve): void {
+  accept(response: ServerResponse, claimsMember: boolean, serve: Serve): void {
     const { socket } = response.req;
     const connection = this.connections.of(socket);
     const previous = connection.response;

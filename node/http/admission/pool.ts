@@ -52,7 +52,7 @@ interface Holder {
 interface Waiter {
   readonly owner: Owner;
   readonly weight: number;
-  readonly settle: (lease: Lease | null) => void;
+  readonly resolveWith: (lease: Lease | null) => void;
 }
 
 /** Longest pause of a paced pool. A turn takes longer than this only if other work ran in it. */
@@ -169,17 +169,17 @@ export class Pool {
 
   #wait(owner: Owner, weight: number): Promise<Lease | null> {
     const { promise, resolve } = Promise.withResolvers<Lease | null>();
-    const settle = (lease: Lease | null): void => {
+    const resolveWith = (lease: Lease | null): void => {
       clearTimeout(timeout);
       this.#waiters.delete(waiter);
       if (this.#waiters.size === 0) this.#stopWatching?.();
       resolve(lease);
     };
     const timeout = setTimeout(() => {
-      settle(null);
+      resolveWith(null);
       this.#serveWaiters();
     }, this.#options.waitMs).unref();
-    const waiter = { owner, weight, settle };
+    const waiter = { owner, weight, resolveWith };
     this.#waiters.add(waiter);
     this.#watchForStalls();
     return promise;
@@ -191,7 +191,7 @@ export class Pool {
         this.#heldBy(b.owner) < this.#heldBy(a.owner) ? b : a,
       );
       if (!this.#fits(next.owner, next.weight)) return;
-      next.settle(this.#grant(next.owner, next.weight));
+      next.resolveWith(this.#grant(next.owner, next.weight));
     }
   }
 

@@ -327,7 +327,7 @@ export const CALLS: readonly Call[] = [
   {
     method: 'post',
     path: '/api/lattice/restores',
-    id: 'noteRestore',
+    id: 'markRestore',
     tag: 'Operators',
     summary: 'Record that an operator takes the cluster back to a backup',
     description:

@@ -20,7 +20,10 @@ const UNASKED_BYTES = 4_096;
  * @param refuse rejects the read, frees what has arrived, and drops the rest
  * @returns a function that is called with the size of each further chunk
  */
-type Admit = (bytes: number, refuse: (problem: HttpProblem) => void) => Promise<(chunkBytes: number) => void>;
+type Acquire = (
+  bytes: number,
+  refuse: (problem: HttpProblem) => void,
+) => Promise<(chunkBytes: number) => void>;
 
 /** Reads a body that must fit the schema. Rejects with HttpProblem. */
 export async function readBody<S extends z.ZodType>(
@@ -39,13 +42,13 @@ export function parseBody<S extends z.ZodType>({ value }: ExactJson, schema: S):
 }
 
 /**
- * @param admit called once for a large body. Reading pauses meanwhile, and the result never settles earlier
+ * @param acquire called once for a large body. Reading pauses meanwhile, and the result never settles earlier
  * @throws HttpProblem, or rejects with it
  */
 export function readJsonBytes(
   request: IncomingMessage & { readonly res?: ServerResponse },
   bytesMax: number,
-  admit?: Admit,
+  acquire?: Acquire,
 ): Promise<Uint8Array> {
   const type = request.headers['content-type'] ?? '';
   if (type !== 'application/json' && !JSON_TYPE.test(type.trimEnd())) {
@@ -60,7 +63,7 @@ export function readJsonBytes(
   }
   if (Number(request.headers['content-length'] ?? 0) > bytesMax) throw tooLarge(bytesMax);
   if (awaitsContinue(request)) request.res?.writeContinue();
-  return request.readableEnded ? Promise.resolve(new Uint8Array()) : readBytes(request, bytesMax, admit);
+  return request.readableEnded ? Promise.resolve(new Uint8Array()) : readBytes(request, bytesMax, acquire);
 }
 
 /** @throws HttpProblem */
@@ -69,15 +72,15 @@ export function parseJsonBody(bytes: Uint8Array): ExactJson {
   return parseJsonExactly(bytes);
 }
 
-function readBytes(request: IncomingMessage, bytesMax: number, admit?: Admit): Promise<Uint8Array> {
+function readBytes(request: IncomingMessage, bytesMax: number, acquire?: Acquire): Promise<Uint8Array> {
   const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
   /** null: the rest of the body is dropped */
   let chunks: Buffer[] | null = [];
   let length = 0;
   let admission: Promise<unknown> | null = null;
   let onProgress: ((chunkBytes: number) => void) | undefined;
-  const afterAdmission = (settle: () => void): void =>
-    admission === null ? settle() : void admission.then(settle);
+  const afterAdmission = (finish: () => void): void =>
+    admission === null ? finish() : void admission.then(finish);
   const fail = (problem: unknown): void => {
     chunks = null;
     reject(problem);
@@ -89,10 +92,10 @@ function readBytes(request: IncomingMessage, bytesMax: number, admit?: Admit): P
     if (length > bytesMax) {
       request.off('data', onData);
       fail(tooLarge(bytesMax));
-    } else if (length > UNASKED_BYTES && admission === null && admit !== undefined) {
+    } else if (length > UNASKED_BYTES && admission === null && acquire !== undefined) {
       request.pause();
       // A refused body is read to its end too, so that its client gets the answer instead of a reset.
-      admission = admit(Number(request.headers['content-length'] ?? bytesMax), fail)
+      admission = acquire(Number(request.headers['content-length'] ?? bytesMax), fail)
         .then((listener) => (onProgress = listener), fail)
         .then(() => request.resume());
     }

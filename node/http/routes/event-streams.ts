@@ -28,7 +28,7 @@ export class EventStreams {
   }
 
   /** Holds a place until the answer ends. @throws HttpProblem when no place is free */
-  admit(request: Request, response: Response): void {
+  accept(request: Request, response: Response): void {
     if (this.#context.closing.aborted) throw stoppingProblem({ mayBeWritten: false });
     const mayOperate = succeeds(() => this.#context.assertOperator(request));
     if (!this.#context.admission.tryHold(this.#pool, response, mayOperate)) {

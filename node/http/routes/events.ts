@@ -21,7 +21,7 @@ export function eventRoutes(context: RouteContext): Router {
   router
     .route('/api/lattice/events')
     .get(noQuery, (request, response) => {
-      streams.admit(request, response);
+      streams.accept(request, response);
       stream(request, response);
     })
     .all(onlyMethods('GET, HEAD'));

@@ -38,7 +38,7 @@ export function watchRoutes(context: RouteContext): Router {
       checkContact(api, response);
       await api.caughtUp('all');
       if (response.destroyed) return;
-      streams.admit(request, response);
+      streams.accept(request, response);
       stream(request, response, next, prefix, lastEventId(request) ?? from);
     })
     .all(onlyMethods('GET, HEAD'));
@@ -78,7 +78,7 @@ export function watchRoutes(context: RouteContext): Router {
     const mayWrite = streams.begin(request, response, beat, () => watch.close());
     if (!mayWrite) return;
     let wasCutOff = api.isCutOff();
-    const contact = setInterval(tellContact, CONTACT_MS);
+    const contact = setInterval(sendContact, CONTACT_MS);
     response.once('close', () => clearInterval(contact));
     // Runs before the headers are flushed, so that a failure can still be answered with a problem.
     send();
@@ -105,7 +105,7 @@ export function watchRoutes(context: RouteContext): Router {
       if (!error) soon(send);
     }
 
-    function tellContact(): void {
+    function sendContact(): void {
       if (response.writableEnded || response.destroyed || response.writableNeedDrain) return;
       const isCutOff = api.isCutOff();
       if (isCutOff || wasCutOff)

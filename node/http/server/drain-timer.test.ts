@@ -10,6 +10,6 @@ it.each([
   ['one write long after a burst', [...times(1_001, 1), 5_000], 5_250],
 ])('counts clients as gone at the right time after %s', (_what, writes, drainedAt) => {
   const timer = new DrainTimer();
-  for (const at of writes) timer.noteWrite(at);
+  for (const at of writes) timer.recordWrite(at);
   expect(timer.drainedAt).toBe(drainedAt);
 });

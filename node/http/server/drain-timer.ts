@@ -16,13 +16,13 @@ export class DrainTimer {
   #lastWriteAt = Number.NEGATIVE_INFINITY;
   #silenceMs = 0;
 
-  /** When the clients count as gone, unless another write arrives. On the clock of `noteWrite`. */
+  /** When the clients count as gone, unless another write arrives. On the clock of `recordWrite`. */
   get drainedAt(): number {
     return this.#lastWriteAt + this.#silenceMs;
   }
 
   /** @param now monotonic, ms */
-  noteWrite(now: number): void {
+  recordWrite(now: number): void {
     const isFirst = now - this.#lastWriteAt > SILENCE_MS_MAX;
     this.#silenceMs = isFirst
       ? SILENCE_MS_MIN

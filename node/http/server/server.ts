@@ -112,8 +112,8 @@ export class HttpServer {
   /** @param refusal the answer, if it is known already */
   #receive(request: IncomingMessage, response: ServerResponse, refusal: HttpProblem | null): void {
     const claimsMember = this.#claimsMember(request);
-    this.admission.admit(response, claimsMember, (overload) => {
-      if (isWrite(request) && !claimsMember) this.#drainTimer.noteWrite(performance.now());
+    this.admission.accept(response, claimsMember, (overload) => {
+      if (isWrite(request) && !claimsMember) this.#drainTimer.recordWrite(performance.now());
       if (this.#closing !== null) response.setHeader('Connection', 'close');
       const problem = overload ?? refusal ?? this.#problemOf(request);
       if (problem !== null) {

@@ -92,14 +92,14 @@ describe('a second process', () => {
     const instance = 'ef'.repeat(16);
     const text = Buffer.from(`aethel/holder/v1\n${ada.id}\n${instance}\n${T}\n${node.instance}`);
     const signature = Buffer.from(ben.sign(text)).toString('hex');
-    node.duplicateIds.hear(ben.id, '', `${instance} ${T} ${node.instance} ${signature}`);
+    node.duplicateIds.onHeaders(ben.id, '', `${instance} ${T} ${node.instance} ${signature}`);
     expect(node.twins).toEqual([]);
   });
 
   it('is still detected when a member invents others', () => {
     const [older, younger] = [holder(ada, 'a', T), holder(ada, 'b', T + 5)];
     for (let i = 0; i < 50; i += 1)
-      younger.duplicateIds.hear(ben.id, '', `${i.toString(16).padStart(32, '0')} ${T}`);
+      younger.duplicateIds.onHeaders(ben.id, '', `${i.toString(16).padStart(32, '0')} ${T}`);
     ask(younger, older);
     ask(younger, older);
     expect(older.twins).toHaveLength(1);
@@ -110,7 +110,7 @@ describe('a second process', () => {
     'is not reported for a malformed header: %.20s',
     (header) => {
       const node = holder(ada, 'a', T);
-      expect(node.duplicateIds.hear(ben.id, header, header)).toBe(false);
+      expect(node.duplicateIds.onHeaders(ben.id, header, header)).toBe(false);
       expect(node.twins).toEqual([]);
       expect(Object.keys(node.duplicateIds.headersFor(ben.id))).toEqual([HOLDER_HEADER]);
     },
@@ -167,5 +167,5 @@ function ask(asker: Process, answerer: Process) {
 }
 
 function give(to: Process, from: Pick<Process, 'id'>, headers: HolderHeaders): void {
-  to.duplicateIds.hear(from.id, headers[HOLDER_HEADER] ?? '', headers[TWINS_HEADER] ?? '');
+  to.duplicateIds.onHeaders(from.id, headers[HOLDER_HEADER] ?? '', headers[TWINS_HEADER] ?? '');
 }

@@ -127,22 +127,22 @@ export class DuplicateIdDetector {
    * @param holder value of `aethel-holder`, and `twins` of `aethel-twins`; '' when absent
    * @returns whether the sender is another process with our own identity
    */
-  hear(member: NodeId, holder: string, twins: string): boolean {
+  onHeaders(member: NodeId, holder: string, twins: string): boolean {
     const { self, instance } = this.#modules;
     const [sender] = announcementsIn(holder);
     const isTwin = member === self && sender !== undefined && sender.instance !== instance;
     let isNews = announcementsIn(twins)
-      .map((announced) => this.#hearOther(announced))
+      .map((announced) => this.#onOtherHolder(announced))
       .includes(true);
-    if (isTwin) isNews = this.#hearOther(sender) || isNews;
-    else if (member !== self && sender !== undefined) isNews = this.#hearPeer(member, sender) || isNews;
+    if (isTwin) isNews = this.#onOtherHolder(sender) || isNews;
+    else if (member !== self && sender !== undefined) isNews = this.#onPeer(member, sender) || isNews;
     if (isNews) this.#onNews(member);
     return isTwin;
   }
 
-  #hearPeer(peer: NodeId, announced: Announcement): boolean {
+  #onPeer(peer: NodeId, announced: Announcement): boolean {
     const known = this.#peers.get(peer) ?? this.#remember(peer);
-    const { entry, isNew } = this.#note(known, announced);
+    const { entry, isNew } = this.#record(known, announced);
     let isNews = isNew && [...this.#fresh(known)].length > 1;
     for (const { over, signature } of announced.statements) {
       const other = known.get(over);
@@ -164,10 +164,10 @@ export class DuplicateIdDetector {
   }
 
   /** A sender claims that this instance has our own identity. */
-  #hearOther(announced: Announcement): boolean {
+  #onOtherHolder(announced: Announcement): boolean {
     const { self, instance } = this.#modules;
     if (announced.instance === instance) return false;
-    const { isNew } = this.#note(this.#others, announced);
+    const { isNew } = this.#record(this.#others, announced);
     const proof = announced.statements.find(({ over }) => over === instance);
     if (proof === undefined || this.#proven.has(announced.instance)) return isNew;
     if (!this.#isSigned(self, announced, instance, proof.signature)) return isNew;
@@ -181,7 +181,7 @@ export class DuplicateIdDetector {
     return true;
   }
 
-  #note(
+  #record(
     known: Instances,
     { instance, sinceMs }: Announcement,
   ): { readonly entry: Instance; readonly isNew: boolean } {

@@ -97,7 +97,7 @@ export class HttpLung implements Lung {
       proxies,
     );
     duplicateIds?.listen(
-      (peer) => this.#endpoints.tellSoon(peer),
+      (peer) => this.#endpoints.notifySoon(peer),
       (twin) => this.#emit({ type: 'twin', ...twin }),
     );
     for (const url of urls) this.#endpoints.add(url, 'configured');

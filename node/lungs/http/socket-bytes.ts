@@ -23,7 +23,7 @@ export class SocketBytes {
   }
 
   /** Counts the bytes since the last call with this socket. */
-  take(socket: Counted | null | undefined, kind: TrafficKind): void {
+  count(socket: Counted | null | undefined, kind: TrafficKind): void {
     if (socket === null || socket === undefined) return;
     const before = seen.get(socket) ?? { read: 0, written: 0 };
     const now = { read: socket.bytesRead, written: socket.bytesWritten };

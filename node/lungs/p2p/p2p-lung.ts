@@ -64,7 +64,7 @@ export interface P2pModules {
   /** where this node answers HTTP, for members that ask; null or absent: nowhere */
   readonly httpListen?: () => HttpListen | null;
   /** the members that this node knows, for members that ask; absent: none */
-  readonly tell?: () => readonly ToldMember[];
+  readonly listMembers?: () => readonly ToldMember[];
   /** see `GateModules` */
   readonly isOutsider?: (peer: NodeId) => boolean;
   /** see `ActiveViewModules` */
@@ -343,8 +343,11 @@ export class P2pLung implements Lung {
       },
       this.#options,
     );
-    const { httpListen = () => null, tell = () => [] } = this.#modules;
-    const peerExchange = new PeerExchange({ stack, connectionTo, members: tell, httpListen }, this.#options);
+    const { httpListen = () => null, listMembers = () => [] } = this.#modules;
+    const peerExchange = new PeerExchange(
+      { stack, connectionTo, members: listMembers, httpListen },
+      this.#options,
+    );
     const dialling: DialModules = {
       stack,
       clock,

@@ -9,7 +9,7 @@ it('says what counts in the end, however the file is cut into pieces', () => {
   for (const piece of [1, 7, 100, FILE.length]) {
     const content = readBackup(FILE, piece);
     expect(content.note).toMatchObject({ peerId: SIGNER.id, size: 9 });
-    expect(BACKED_UP.filter((record) => content.takeOut(record))).toEqual(BACKED_UP.slice(1));
+    expect(BACKED_UP.filter((record) => content.remove(record))).toEqual(BACKED_UP.slice(1));
     expect(content.keyCount).toBe(0);
   }
 });

@@ -20,7 +20,7 @@ export class BackupContent {
   readonly omitted: string[] = [];
 
   /** @throws CodecError when something is not genuine */
-  take(part: BackupPart): void {
+  add(part: BackupPart): void {
     switch (part.type) {
       case 'anew':
         for (const path of part.paths) this.#trie.set(path, []);
@@ -59,7 +59,7 @@ export class BackupContent {
   }
 
   /** Whether this record counts. Returns true only once per record, because the file may contain a record twice. */
-  takeOut({ key, id }: SignedRecord): boolean {
+  remove({ key, id }: SignedRecord): boolean {
     const path = pathOf(key);
     const ids = this.#trie.ids(path, Infinity);
     if (!ids.includes(id)) return false;

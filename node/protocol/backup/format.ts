@@ -101,14 +101,14 @@ export class BackupReader {
           : new BackupFormatError(found);
       }
       if (start.length < BACKUP_MAGIC.length) return;
-      this.#take(BACKUP_MAGIC.length);
+      this.#consume(BACKUP_MAGIC.length);
       this.#isBegun = true;
     }
     while (!this.#hasEnd && this.#waiting.length >= HEAD_BYTES) {
       const length = this.#waiting.readUInt32BE(1);
       if (length > PART_BYTES_MAX) throw new CodecError(`part of ${length} bytes, at most ${PART_BYTES_MAX}`);
       if (this.#waiting.length < HEAD_BYTES + length) return;
-      const part = this.#take(HEAD_BYTES + length);
+      const part = this.#consume(HEAD_BYTES + length);
       yield this.#read(part[0] ?? 0, part.subarray(HEAD_BYTES));
     }
   }
@@ -120,7 +120,7 @@ export class BackupReader {
     if (!this.#hash.digest().equals(this.#waiting)) throw new CodecError('the checksum is wrong');
   }
 
-  #take(bytes: number): Buffer {
+  #consume(bytes: number): Buffer {
     const taken = this.#waiting.subarray(0, bytes);
     this.#waiting = this.#waiting.subarray(bytes);
     this.#hash.update(taken);

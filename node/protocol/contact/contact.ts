@@ -44,7 +44,7 @@ export interface ContactModules extends Pick<ViewModules, 'isOutsider' | 'isSusp
   /** gossip or a push has brought fresh records lately */
   readonly isFed: () => boolean;
   /** what a heartbeat says of our state */
-  readonly tell: (
+  readonly beaconFor: (
     id: NodeId,
   ) => Pick<Beacon, 'root' | 'records' | 'isHealing' | 'isCatchingUp' | 'isWaiting' | 'vector'>;
   readonly listeners: ContactListeners;
@@ -171,11 +171,11 @@ export class Contact {
       this.members.heard(id, this.#modules.step.wallMs);
     else this.meet(id);
     if (lung === 'http') this.view.setUrl(id, true);
-    else this.view.noteChange();
+    else this.view.invalidate();
     if (!this.#peers.has(id) || this.#peers.isUp(id, lung)) return;
     // mutation point: link-opened
     this.#peers.up(id, lung, this.#modules.step.now);
-    this.#watch.noteChange();
+    this.#watch.invalidate();
     this.cadence.requestTick();
     if (lung === 'p2p') return this.#beat(id);
     this.#detector.setEager(id, this.reach.isAssisted(id));
@@ -184,7 +184,7 @@ export class Contact {
 
   linkDown({ peer: id, lung, reason }: Of<'link'>): void {
     if (lung === 'http') this.view.setUrl(id, false);
-    else this.view.noteChange();
+    else this.view.invalidate();
     if (!this.#peers.has(id)) return;
     this.#peers.down(id, lung);
     this.#changed(this.#detector.lost(id, lung, reason));
@@ -209,8 +209,8 @@ export class Contact {
   }
 
   /** Notes from a heartbeat or a poll's answer how often the sender beats, and whether to watch it. */
-  hearPace(id: NodeId, lung: LungName, { isWatching, isResting, root }: Beacon): void {
-    this.#watch.hear(id, root);
+  onPace(id: NodeId, lung: LungName, { isWatching, isResting, root }: Beacon): void {
+    this.#watch.onRoot(id, root);
     if (isWatching) this.#watch.answerTo(id);
     if (lung === 'p2p') this.#detector.setResting(id, isResting);
     else this.#polls.ended(id);
@@ -218,8 +218,8 @@ export class Contact {
 
   /** A member has changed its zone. */
   zoneChanged(): void {
-    this.view.noteChange();
-    this.#watch.noteChange();
+    this.view.invalidate();
+    this.#watch.invalidate();
   }
 
   /** The member left a request unanswered. */
@@ -256,7 +256,7 @@ export class Contact {
    *
    * @param unlikeMs for how long
    */
-  noteUnlike(unlikeMs: number): void {
+  onDifferentRoot(unlikeMs: number): void {
     if (!this.#hasNonNeighbours || unlikeMs > 2 * this.#options.restBeatMs) this.cadence.requestTick();
   }
 
@@ -337,7 +337,7 @@ export class Contact {
     const hasChanged = view.look();
     if (hasChanged) {
       this.#modules.step.output({ type: 'view', peers: view.active && [...view.active] });
-      this.#watch.noteChange();
+      this.#watch.invalidate();
     }
     for (const id of view.active ?? (hasChanged ? view.urls : [])) if (!this.#peers.has(id)) this.#greet(id);
     const visited = view.nextVisit();
@@ -351,7 +351,7 @@ export class Contact {
 
   #forget(id: NodeId): void {
     this.#detector.forget(id);
-    this.#watch.noteChange();
+    this.#watch.invalidate();
     this.#polls.forget(id);
     this.#modules.listeners.forgot(id);
   }
@@ -364,7 +364,7 @@ export class Contact {
     const isGuest = this.#watch.isGuest(id);
     if (!isGuest) {
       step.emit({ type: 'peer', ...transition });
-      this.#watch.noteChange();
+      this.#watch.invalidate();
       this.cadence.requestTick();
     }
     if (lung === 'p2p' && to === 'dead' && this.#peers.isUp(id, 'p2p')) this.#reset(id);
@@ -391,10 +391,10 @@ export class Contact {
 
   #beat(id: NodeId): void {
     if (!this.#peers.isUp(id, 'p2p')) return;
-    const { step, tell } = this.#modules;
+    const { step, beaconFor } = this.#modules;
     const isResting = this.cadence.isSlow;
     const isWatching = this.#watch.isWatching(id);
-    const beacon = { ...tell(id), wallMs: step.wallMs, isResting, isWatching };
+    const beacon = { ...beaconFor(id), wallMs: step.wallMs, isResting, isWatching };
     step.output({
       type: 'beat',
       peer: id,
@@ -404,7 +404,7 @@ export class Contact {
 
   #reset(id: NodeId): void {
     this.#peers.down(id, 'p2p');
-    this.view.noteChange();
+    this.view.invalidate();
     this.#modules.step.output({ type: 'reset', peer: id, lung: 'p2p' });
   }
 }

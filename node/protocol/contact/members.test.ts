@@ -19,10 +19,10 @@ describe('members', () => {
     const node = awake(options);
     node.members.heard(ada, 5);
     expect(node.members.counting).toBe(1);
-    expect(node.members.takeDue()).toBe(true);
-    expect(node.members.takeDue()).toBe(false);
+    expect(node.members.drainDue()).toBe(true);
+    expect(node.members.drainDue()).toBe(false);
     node.members.heard(ada, 6);
-    expect(node.members.takeDue()).toBe(false);
+    expect(node.members.drainDue()).toBe(false);
   });
 
   it('are stored anew when a long silence ends, but not for every heartbeat', () => {
@@ -44,23 +44,23 @@ describe('members', () => {
     node.members.heard(ada, 5);
     node.pass(DAY_MS, () => node.members.heard(ada, 6));
     node.members.heard(ben, 5);
-    node.members.takeChanges();
+    node.members.drainChanges();
     node.pass(options.absenceMs - 2_000, () => node.members.heard(ben, 6));
     expect(node.members.counting).toBe(2);
     const toldBefore = node.told;
     node.pass(4_000, () => node.members.heard(ben, 6));
-    expect(node.members.takeChanges()).toEqual([{ id: ada, counts: false, reason: 'silent' }]);
+    expect(node.members.drainChanges()).toEqual([{ id: ada, counts: false, reason: 'silent' }]);
     expect(node.told).toBeGreaterThan(toldBefore);
     node.members.heard(ada, 7);
-    expect(node.members.takeDue()).toBe(true);
-    expect(node.members.takeChanges()).toEqual([{ id: ada, counts: true, reason: 'met' }]);
+    expect(node.members.drainDue()).toBe(true);
+    expect(node.members.drainChanges()).toEqual([{ id: ada, counts: true, reason: 'met' }]);
     expect(node.members.counting).toBe(2);
   });
 
   it('stop counting half a minute after they signed that they stop, at a node that has reached a majority', () => {
     const node = awake(options);
     for (const id of [ada, ben]) node.members.heard(id, 5);
-    node.members.setStopped(new Map([[ada, 'rests']]));
+    node.members.setStopped(new Map([[ada, 'stopped']]));
     node.isSettled = false;
     node.pass(5 * MINUTE_MS, () => node.members.heard(ben, 6));
     expect(node.members.counting).toBe(2);
@@ -69,10 +69,10 @@ describe('members', () => {
     node.pass(29_000, () => node.members.heard(ben, 6));
     expect(node.members.counting).toBe(2);
     node.pass(3_000, () => node.members.heard(ben, 6));
-    expect(node.members.takeChanges().at(-1)).toEqual({ id: ada, counts: false, reason: 'resting' });
+    expect(node.members.drainChanges().at(-1)).toEqual({ id: ada, counts: false, reason: 'resting' });
     // A restart changes nothing, whether a majority is there or not.
     const again = restarted(node.stored(), options);
-    again.members.setStopped(new Map([[ada, 'rests']]));
+    again.members.setStopped(new Map([[ada, 'stopped']]));
     again.isSettled = false;
     again.pass(2_000, () => again.members.heard(ben, 6));
     expect(again.members.counting).toBe(1);
@@ -96,7 +96,7 @@ describe('members', () => {
     const node = awake({ ...options, absenceMs: 7 * DAY_MS });
     node.members.heard(ada, 5);
     node.members.heard(ben, 5);
-    node.members.takeDue();
+    node.members.drainDue();
     node.pass(HOUR_MS, () => [ada, ben].forEach((id) => node.members.heard(id, 6)));
     expect(node.told).toBe(0);
     node.pass(HOUR_MS, () => node.members.heard(ben, 6));
@@ -159,7 +159,7 @@ function awake(of: MembersOptions, members = new Members(of)): Awake {
   members.advance(0);
   let kept = [...members.known()];
   const note = (node: Awake): void => {
-    if (!members.takeDue()) return;
+    if (!members.drainDue()) return;
     node.told += 1;
     kept = [...members.known()];
   };

@@ -9,7 +9,7 @@
 import type { Counting, CountingReason } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { AbsentMember } from '../read-view.ts';
-import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, NOTE_EVERY_MS, SWEEP_EVERY_MS } from './options.ts';
+import { AWAKE_STEP_MAX_MS, MEMBERS_MAX, PERSIST_EVERY_MS, SWEEP_EVERY_MS } from './options.ts';
 
 /** A member in its stored form. */
 export interface KnownMember {
@@ -52,7 +52,7 @@ export class Members {
   #isDue = false;
   #changes: Counting[] = [];
   #stopped: ReadonlyMap<NodeId, unknown> = new Map();
-  #isSettled = false;
+  #hasSeenMajority = false;
   #version = 0;
   /** how often stored silences had to be updated */
   #notes = 0;
@@ -81,7 +81,7 @@ export class Members {
     const known = this.#entries.get(id);
     if (known === undefined) return this.#options.admission === 'open' ? this.#meet(id, wallMs) : undefined;
     // Another member admitted it. Store that this node has now heard it too.
-    if (known.heardAtMs === 0 && wallMs > 0) this.#noteChange();
+    if (known.heardAtMs === 0 && wallMs > 0) this.#markChanged();
     this.#endSilence(known);
     known.heardAtMs = wallMs;
     if (!known.counts) this.#setCounts(id, known, 'met');
@@ -128,12 +128,12 @@ export class Members {
   /**
    * Members that were silent for too long stop counting.
    *
-   * @param isSettled this node has reached a majority since it started. Until then it cannot know which stopped members
+   * @param hasSeenMajority this node has reached a majority since it started. Until then it cannot know which stopped members
    *   are running again, perhaps across a partition
    * @param isPresumed whether a member that this node does not watch is up, by the rumours. Such a member is not silent
    */
-  sweep(isSettled = false, isPresumed: (id: NodeId) => boolean = () => false): void {
-    this.#isSettled = isSettled;
+  sweep(hasSeenMajority = false, isPresumed: (id: NodeId) => boolean = () => false): void {
+    this.#hasSeenMajority = hasSeenMajority;
     const everyMs = Math.min(SWEEP_EVERY_MS, this.#options.absenceMs / 16);
     if (this.#awakeMs - this.#sweptAt < everyMs) return;
     this.#sweptAt = this.#awakeMs;
@@ -148,17 +148,17 @@ export class Members {
       if (isAbsent) this.#setCounts(id, entry, 'silent');
       else if (this.#stoppedForMs(id, entry) > this.#options.stoppedMs) this.#setCounts(id, entry, 'resting');
     }
-    this.#noteSilence();
+    this.#recordSilence();
   }
 
   /** Whether a change must be stored before anyone else learns of it. Resets the flag. */
-  takeDue(): boolean {
+  drainDue(): boolean {
     const isDue = this.#isDue;
     this.#isDue = false;
     return isDue;
   }
 
-  takeChanges(): readonly Counting[] {
+  drainChanges(): readonly Counting[] {
     const changes = this.#changes;
     if (changes.length > 0) this.#changes = [];
     return changes;
@@ -202,7 +202,7 @@ export class Members {
     for (const { id, silentMs, heardAtMs, counts } of this.known()) {
       if (isHeard(id)) continue;
       const limitMs =
-        this.#isSettled && this.#stopped.has(id) ? this.#options.stoppedMs : this.#options.absenceMs;
+        this.#hasSeenMajority && this.#stopped.has(id) ? this.#options.stoppedMs : this.#options.absenceMs;
       const countsUntilMs = counts ? wallMs + Math.max(0, limitMs - silentMs) : null;
       absent.push({ id, silentMs, heardAtMs: heardAtMs === 0 ? null : heardAtMs, countsUntilMs });
     }
@@ -233,11 +233,11 @@ export class Members {
     const counts = reason === 'met';
     entry.counts = counts;
     this.#counting += counts ? 1 : -1;
-    this.#noteChange();
+    this.#markChanged();
     this.#changes.push({ id, counts, reason });
   }
 
-  #noteChange(): void {
+  #markChanged(): void {
     this.#isDue = true;
     this.#version += 1;
   }
@@ -247,18 +247,18 @@ export class Members {
    * too soon.
    */
   #endSilence(entry: Entry): void {
-    if (this.#silentMs(entry) >= this.#noteEveryMs) this.#notes += 1;
+    if (this.#silentMs(entry) >= this.#persistEveryMs) this.#notes += 1;
     entry.heardAt = this.#awakeMs;
   }
 
-  get #noteEveryMs(): number {
-    return Math.min(NOTE_EVERY_MS, this.#options.absenceMs / 8);
+  get #persistEveryMs(): number {
+    return Math.min(PERSIST_EVERY_MS, this.#options.absenceMs / 8);
   }
 
   /** Tells the store now and then how long members have been silent, so that a restart does not count from zero. */
-  #noteSilence(): void {
+  #recordSilence(): void {
     const { absenceMs, graceMs } = this.#options;
-    const everyMs = this.#noteEveryMs;
+    const everyMs = this.#persistEveryMs;
     if (this.#awakeMs - this.#notedAt < everyMs) return;
     this.#notedAt = this.#awakeMs;
     const endMs = Math.max(absenceMs, graceMs) + everyMs;
@@ -274,7 +274,7 @@ export class Members {
   /** How long this node has known that the member has stopped. Time before the start counts too. */
   #stoppedForMs(id: NodeId, { heardAt }: Entry): number {
     if (!this.#stopped.has(id)) return 0;
-    return Math.max(-heardAt, this.#isSettled ? this.#awakeMs - Math.max(0, heardAt) : 0);
+    return Math.max(-heardAt, this.#hasSeenMajority ? this.#awakeMs - Math.max(0, heardAt) : 0);
   }
 
   #silentMs({ heardAt }: Entry): number {

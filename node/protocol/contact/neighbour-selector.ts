@@ -57,7 +57,7 @@ export class NeighbourSelector {
   }
 
   /** A member left, or its link, health or zone changed: neighbours are recomputed by the next `look`. */
-  noteChange(): void {
+  invalidate(): void {
     this.#isStale = true;
   }
 
@@ -76,7 +76,7 @@ export class NeighbourSelector {
   }
 
   /** The member reported its root. */
-  hear(id: NodeId, theirs: Digest): void {
+  onRoot(id: NodeId, theirs: Digest): void {
     const member = this.#modules.peers.get(id);
     const isFar = this.isFar(id) || this.#modules.view.isPassive(id);
     if (member !== undefined) member.isFarAndUnlike = isFar && theirs !== this.#modules.root();

@@ -236,7 +236,7 @@ export const SWEEP_EVERY_MS = 1_000;
  * Least time between two reports of silence to the store, ms: one flush a minute, and only while a member is silent. A
  * restart forgets at most this much silence.
  */
-export const NOTE_EVERY_MS = 60_000;
+export const PERSIST_EVERY_MS = 60_000;
 /**
  * Members remembered, silent ones included: as many as a store keeps (metadata.ts), 16 times the largest cluster
  * tried.

@@ -84,7 +84,7 @@ export class PartialView {
   }
 
   /** A P2P link, a zone or a suspicion has changed. */
-  noteChange(): void {
+  invalidate(): void {
     this.#isStale = true;
   }
 

@@ -161,7 +161,7 @@ export class Acks {
   }
 
   /** Notes that this relay passed on a false signature. That says nothing about the supposed signer. */
-  noteBadRelay(relay: NodeId, number: number): void {
+  recordBadRelay(relay: NodeId, number: number): void {
     this.#batches.get(number)?.badRelays.add(relay);
   }
 
@@ -193,7 +193,7 @@ export class Acks {
   }
 
   /** Writes that are late, each at most once in `ACK_PATIENCE_MS`. */
-  takeLate(now: number): readonly (readonly [request: number, Waiting])[] {
+  drainLate(now: number): readonly (readonly [request: number, Waiting])[] {
     const late = [...this.#waiting].filter(([, { inviteAt }]) => inviteAt <= now);
     for (const [, waiting] of late) waiting.inviteAt = now + ACK_PATIENCE_MS;
     return late;

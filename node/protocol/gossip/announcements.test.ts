@@ -13,7 +13,7 @@ it('waits for a moment, and leaves out what gossip brings meanwhile', () => {
   expect(announcements.dueInMs(110)).toBe(20);
   if (second !== undefined) announcements.heard([second]);
   expect(announcements.dueInMs(130)).toBe(0);
-  expect(announcements.take()).toEqual([first, third]);
+  expect(announcements.drain()).toEqual([first, third]);
   expect(announcements.dueInMs(130)).toBe(Infinity);
 });
 
@@ -23,11 +23,11 @@ it('has room again once gossip brought what waited', () => {
   announcements.offer(RECORDS, 0);
   announcements.heard(RECORDS);
   announcements.offer(RECORDS, 0);
-  expect(announcements.take()).toEqual(RECORDS);
+  expect(announcements.drain()).toEqual(RECORDS);
 });
 
 it('leaves more than it may keep to sessions', () => {
   const announcements = new Announcements({ ...ANNOUNCEMENTS_DEFAULTS, waitingMax: 2 }, () => 0.5);
   announcements.offer(RECORDS, 0);
-  expect(announcements.take()).toEqual([]);
+  expect(announcements.drain()).toEqual([]);
 });

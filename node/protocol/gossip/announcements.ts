@@ -42,7 +42,7 @@ export class Announcements {
   }
 
   /** Removes and returns all waiting records. */
-  take(): readonly SignedRecord[] {
+  drain(): readonly SignedRecord[] {
     const records = [...this.#waiting.values()];
     this.#waiting.clear();
     return records;

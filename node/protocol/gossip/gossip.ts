@@ -185,7 +185,7 @@ export class Gossip {
   pump(): void {
     const { step, self, reach, exchanges, isLacked } = this.#modules;
     if (this.#announcements.dueInMs(step.now) === 0)
-      this.#rumors.offer(this.#announcements.take().filter(isLacked), step.now);
+      this.#rumors.offer(this.#announcements.drain().filter(isLacked), step.now);
     if (!reach.mayUse('p2p')) this.#rumors.clear();
     if (this.#acks.isHeldUp) this.#rumors.hurry();
     const { batch, againMs } = this.#rumors.due(step.now, step.health.multiplier);
@@ -198,7 +198,7 @@ export class Gossip {
       });
     }
     if (this.#relays.dueInMs(step.now) === 0)
-      for (const { back, ...relayed } of this.#relays.take())
+      for (const { back, ...relayed } of this.#relays.drain())
         step.output({ type: 'relay', peer: reach.isLinked(relayed.by) ? relayed.by : back, ...relayed });
     for (const [id, records] of this.#pushes.due((peer) => exchanges.limitsFor(peer, 'http').push))
       this.#push(id, records);
@@ -299,7 +299,7 @@ export class Gossip {
       if (records === null) continue;
       if (this.#verify(member, records, signature))
         this.#finish(this.#acks.acknowledged(member, number, true));
-      else this.#acks.noteBadRelay(peer, number);
+      else this.#acks.recordBadRelay(peer, number);
     }
     this.pump();
   }
@@ -310,7 +310,7 @@ export class Gossip {
    */
   inviteLate(): void {
     const { step, rng, passive } = this.#modules;
-    const late = passive.isThere() ? this.#acks.takeLate(step.now) : [];
+    const late = passive.isThere() ? this.#acks.drainLate(step.now) : [];
     if (late.length === 0) return;
     const askable = passive.askable();
     const first = Math.floor(rng() * askable.length);
@@ -402,7 +402,7 @@ export class Gossip {
     this.#modules.step.output({ type: 'reply', request, outcome });
   }
 
-  tellHedged(): void {
+  emitHedged(): void {
     const { records, members } = this.#hedged;
     if (records === 0) return;
     this.#modules.step.emit({ type: 'hedged', records, members: members.size });

@@ -57,7 +57,7 @@ export class Pushes {
     return this.#ready()
       .filter(([, lane]) => lane.notBefore <= now)
       .map(([peer, lane]) => {
-        const records = lane.waiting.take(Math.min(this.#options.batchBytesMax, bytesMax(peer)));
+        const records = lane.waiting.dequeue(Math.min(this.#options.batchBytesMax, bytesMax(peer)));
         const isFull = lane.waiting.length > 0;
         lane.isUnderWay = true;
         lane.notBefore = isFull ? now : now + this.#gapMs();

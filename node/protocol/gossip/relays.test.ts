@@ -30,7 +30,7 @@ describe('relayed acknowledgements', () => {
     relays.offer(CHILD, relayed(40), 100, 10);
     relays.offer(CHILD, relayed(40), 100, 14);
     expect(relays.dueInMs(14)).toBe(1);
-    expect(relays.take().map(({ back, signatures }) => [back, signatures.length])).toEqual([
+    expect(relays.drain().map(({ back, signatures }) => [back, signatures.length])).toEqual([
       [BACK, RELAYED_MAX],
       [BACK, 80 - RELAYED_MAX],
     ]);
@@ -40,9 +40,9 @@ describe('relayed acknowledgements', () => {
   it('wait for a batch that is still being verified here', () => {
     const relays = new Relays(GATHER_MS);
     relays.offer(CHILD, relayed(2), 100, 0);
-    expect(relays.take()).toEqual([]);
+    expect(relays.drain()).toEqual([]);
     relays.cameFrom(AWAITED, BACK, 1);
-    expect(relays.take()).toEqual([{ ...relayed(2), back: BACK }]);
+    expect(relays.drain()).toEqual([{ ...relayed(2), back: BACK }]);
   });
 
   it('cannot be kept going in a circle: each sender passes at most one per member and batch', () => {
@@ -50,7 +50,7 @@ describe('relayed acknowledgements', () => {
     relays.cameFrom(AWAITED, BACK, 0);
     const passed = [0, 1, 2].map((now) => {
       relays.offer(CHILD, relayed(20), 30, now);
-      return relays.take().flatMap(({ signatures }) => signatures).length;
+      return relays.drain().flatMap(({ signatures }) => signatures).length;
     });
     expect(passed).toEqual([20, 10, 0]);
   });

@@ -57,7 +57,7 @@ export class Relays {
   }
 
   /** The messages to send now, each with the member from which its batch came. */
-  take(): readonly (Relayed & { readonly back: NodeId })[] {
+  drain(): readonly (Relayed & { readonly back: NodeId })[] {
     const messages: (Relayed & { readonly back: NodeId })[] = [];
     for (const { by, number, back, waiting } of this.#ready)
       if (back !== null)

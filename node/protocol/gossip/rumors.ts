@@ -52,7 +52,7 @@ export class Rumors {
     if (this.#waiting.length === 0) return { batch: null, againMs: null };
     const waitMs = this.#lastAt + this.#gapMs - now;
     if (waitMs > 0) return { batch: null, againMs: waitMs };
-    const batch = this.#waiting.take(this.#options.batchBytesMax);
+    const batch = this.#waiting.dequeue(this.#options.batchBytesMax);
     const isFull = this.#waiting.length > 0;
     this.#lastAt = now;
     this.#gapMs = isFull ? this.#options.fullGapMs : this.#gapAt(now, multiplier);

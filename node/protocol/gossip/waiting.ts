@@ -41,7 +41,7 @@ export class WaitingRecords {
   }
 
   /** Takes the oldest records that fit into a message; at least one, unless the queue is empty. */
-  take(bytesMax: number): readonly SignedRecord[] {
+  dequeue(bytesMax: number): readonly SignedRecord[] {
     const taken = this.#records.splice(0, countThatFits(this.#records, bytesMax));
     for (const { bytes } of taken) this.#bytes -= bytes.length;
     return taken;

@@ -26,7 +26,7 @@ export class AdmissionLimiter {
    * @param now ms, monotonic
    * @returns whether the newcomer may be admitted now
    */
-  take(id: NodeId, turn: number, now: number): boolean {
+  tryAcquire(id: NodeId, turn: number, now: number): boolean {
     const { foundingMs, foundersMax, admissionsAtOnce, admissionEveryMs, turnMs } = this.#options;
     const isFounding = now - (this.#foundedAt ?? now) < foundingMs;
     if (!isFounding && now - this.#knownSince(id, now) < turn * turnMs) return false;

@@ -68,7 +68,7 @@ export class Outsiders {
   }
 
   /** Once in every step. */
-  settle(): void {
+  update(): void {
     const { step, contact, requestTick } = this.#modules;
     if (this.#endAt === null) return;
     if (step.now < this.#endAt) return requestTick();

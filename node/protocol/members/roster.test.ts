@@ -251,7 +251,7 @@ class Node {
       active: null,
       urls: new Set<NodeId>(),
       hasAddress: () => true,
-      noteChange: () => undefined,
+      invalidate: () => undefined,
     };
     this.roster = new Roster(
       {

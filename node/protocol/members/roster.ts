@@ -34,9 +34,9 @@ interface Presence {
   dismiss(id: NodeId, hasLeft: boolean): void;
   /** sets the members that have announced their shutdown */
   setStopped(stopped: ReadonlyMap<NodeId, unknown>): void;
-  /** @param isSettled this node has reached a majority since it started */
-  sweep(isSettled: boolean, isPresumed: (id: NodeId) => boolean): void;
-  takeChanges(): readonly Counting[];
+  /** @param hasSeenMajority this node has reached a majority since it started */
+  sweep(hasSeenMajority: boolean, isPresumed: (id: NodeId) => boolean): void;
+  drainChanges(): readonly Counting[];
   absent(isHeard: (id: NodeId) => boolean, wallMs: number): MembersReport['absent'];
 }
 
@@ -78,7 +78,7 @@ export class Roster {
   /** this process has signed that this node stops */
   #isShuttingDown = false;
   /** it has reached a majority since it started */
-  #isSettled = false;
+  #hasSeenMajority = false;
   #toldAt = -Infinity;
 
   constructor(modules: RosterModules, options: MembershipOptions) {
@@ -189,8 +189,8 @@ export class Roster {
    */
   sweep(): readonly SignedRecord[] {
     const { self, replica, step, presence, suspicions, isPresumed, mayWrite } = this.#modules;
-    this.#isSettled ||= this.#hearsMajority;
-    presence.sweep(this.#isSettled, isPresumed);
+    this.#hasSeenMajority ||= this.#reachesMajority;
+    presence.sweep(this.#hasSeenMajority, isPresumed);
     const rumours = suspicions.look();
     if (!mayWrite()) return NOTHING;
     const isAwake = this.#isShuttingDown || !this.#register.shutdowns.has(self);
@@ -211,8 +211,8 @@ export class Roster {
   learn(): void {
     const { step, presence } = this.#modules;
     this.#follow();
-    this.#outsiders.settle();
-    for (const { id, ...change } of presence.takeChanges())
+    this.#outsiders.update();
+    for (const { id, ...change } of presence.drainChanges())
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
   }
 
@@ -233,16 +233,16 @@ export class Roster {
     if (this.#register.hasLeft(id) || this.#register.isRevoked(id)) return NOTHING;
     const { self, replica, step, mayWrite, hasOurTime } = this.#modules;
     const refusal = this.#refusalOf(id);
-    if (refusal !== null) this.#tell(id, lung, refusal);
+    if (refusal !== null) this.#report(id, lung, refusal);
     if (refusal !== null || !mayWrite() || hasOurTime(id) === null) return NOTHING;
-    if (!this.#admissions.take(id, this.#turn, step.now)) return NOTHING;
+    if (!this.#admissions.tryAcquire(id, this.#turn, step.now)) return NOTHING;
     const result = replica.write([verdictEntry(self, id, 'admit')], null, step.wallMs);
     return result.ok ? result.records : NOTHING;
   }
 
   #follow(): void {
     const { self, replica, presence, suspicions } = this.#modules;
-    const taken = replica.reserved.takeChanged();
+    const taken = replica.reserved.drainChanged();
     if (taken.size === 0) return;
     const changed = [...taken].filter((key) => !suspicions.read(key));
     for (const key of changed) this.zones.read(key);
@@ -269,7 +269,7 @@ export class Roster {
   }
 
   /** Rumours do not count here: after a start, there are none yet about members across a partition. */
-  get #hearsMajority(): boolean {
+  get #reachesMajority(): boolean {
     const { contact, presence, view, isHeard, majorityOf } = this.#modules;
     const heard = new Set([
       ...[...contact.ids()].filter(isHeard),
@@ -299,7 +299,7 @@ export class Roster {
     return [...this.#list].filter((member) => member < self && isHeard(member)).length;
   }
 
-  #tell(peer: NodeId, lung: LungName, reason: string): void {
+  #report(peer: NodeId, lung: LungName, reason: string): void {
     const { step } = this.#modules;
     if (step.now - this.#toldAt < TELL_EVERY_MS) return;
     this.#toldAt = step.now;

@@ -13,18 +13,18 @@ import type { SignedRecord } from '../state/record.ts';
 import { partOf } from '../state/reserved.ts';
 import type { WriteEntry } from '../state/write.ts';
 
-export type ShutdownState = 'rests' | 'left';
+export type ShutdownState = 'stopped' | 'left';
 export type ShutdownNotice = ShutdownState | 'leaving';
 
 const VALUES: Readonly<Record<ShutdownNotice, string>> = {
   leaving: '{"version":1}',
-  rests: '{"version":1,"returns":true}',
+  stopped: '{"version":1,"returns":true}',
   left: '{"version":1,"returns":false}',
 };
 
-/** @param rest null: it runs again */
-export function shutdownEntry(self: NodeId, rest: ShutdownNotice | null): WriteEntry {
-  return { key: `${partOf(self)}rest`, value: rest === null ? null : VALUES[rest] };
+/** @param notice null: it runs again */
+export function shutdownEntry(self: NodeId, notice: ShutdownNotice | null): WriteEntry {
+  return { key: `${partOf(self)}rest`, value: notice === null ? null : VALUES[notice] };
 }
 
 /** The member whose `rest` key this is; null for any other key. */
@@ -36,5 +36,5 @@ export function shutdownOwnerOf(key: string): NodeId | null {
 /** What the live records of a member's `rest` key say; null: nothing. */
 export function shutdownStateOf(live: readonly Pick<SignedRecord, 'value'>[]): ShutdownState | null {
   const [newest] = live;
-  return (['rests', 'left'] as const).find((rest) => VALUES[rest] === newest?.value) ?? null;
+  return (['stopped', 'left'] as const).find((state) => VALUES[state] === newest?.value) ?? null;
 }

@@ -27,7 +27,7 @@ export interface SuspicionsModules {
     readonly active: ReadonlySet<NodeId> | null;
     hasAddress(id: NodeId): boolean;
     /** another member is down now, or up again */
-    noteChange(): void;
+    invalidate(): void;
   };
   readonly members: {
     /** grows whenever the answers below change */
@@ -202,7 +202,7 @@ export class Suspicions {
       const wasDown = confirmed === known && this.#down.has(id);
       if ((wasDown || step.now - confirmed.since >= timeoutMs) && !isHeard(id)) down.add(id);
     }
-    if (down.size !== this.#down.size || [...down].some((id) => !this.#down.has(id))) view.noteChange();
+    if (down.size !== this.#down.size || [...down].some((id) => !this.#down.has(id))) view.invalidate();
     this.#down = down;
   }
 

@@ -25,7 +25,7 @@ describe('an author that signs many records under one dot', () => {
     for (const record of records.toReversed()) other.merge(record, 1_000);
     expect(one.recordCount()).toBe(8);
     expect(other.root()).toBe(one.root());
-    expect(one.takeIncidents()).toHaveLength(1);
+    expect(one.drainIncidents()).toHaveLength(1);
   });
 
   it('accuses it once, also if it replaces each twin before it sends the next', () => {
@@ -36,20 +36,20 @@ describe('an author that signs many records under one dot', () => {
       replica.merge(testRecord({ author: bob, key: `b${n}` }), 5_000);
       replica.merge(testRecord({ author: bob, key: `b${n}`, sequence: n, ...later }), 5_000);
     }
-    expect(replica.takeIncidents()).toHaveLength(1);
+    expect(replica.drainIncidents()).toHaveLength(1);
   });
 
   it('accuses nobody again at a start', () => {
     const replica = replicaOf(ada);
     for (const key of ['a', 'b']) replica.merge(testRecord({ author: bob, key, sequence: 7 }), 1_000);
-    const stored = (replica.takeChanges()?.put ?? []).map(({ serial, record }) => ({
+    const stored = (replica.drainChanges()?.put ?? []).map(({ serial, record }) => ({
       serial,
       bytes: keptForm(record),
     }));
     const loaded = replicaOf(ada);
     runToEnd(loaded.loading(null, stored, null, 0));
     expect(loaded.recordCount()).toBe(2);
-    expect(loaded.takeIncidents()).toEqual([]);
+    expect(loaded.drainIncidents()).toEqual([]);
   });
 });
 
@@ -73,10 +73,10 @@ describe('a key that a liar crowds', () => {
     );
     expect(outcomes.filter((outcome) => outcome === 'crowded')).toHaveLength(2_000 - SIBLINGS_FULL);
     const winner = replica.get('k')?.winner;
-    expect(replica.settle('k', 1_000)?.value).toBe(winner?.value);
+    expect(replica.resolveConflict('k', 1_000)?.value).toBe(winner?.value);
     expect(replica.live('k')).toHaveLength(1);
-    expect(replica.takeIncidents()).toEqual([{ type: 'crowded', key: 'k', siblings: SIBLINGS_FULL - 1 }]);
-    expect(replica.settle('k', 1_000)).toBeNull();
+    expect(replica.drainIncidents()).toEqual([{ type: 'crowded', key: 'k', siblings: SIBLINGS_FULL - 1 }]);
+    expect(replica.resolveConflict('k', 1_000)).toBeNull();
   });
 
   it('keeps the same siblings on every node if it is reserved, and no other node writes it', () => {
@@ -86,7 +86,7 @@ describe('a key that a liar crowds', () => {
     for (const sibling of siblings) one.merge(sibling, 1_000);
     for (const sibling of siblings.toReversed()) other.merge(sibling, 1_000);
     expect(one.live(key)).toHaveLength(SIBLINGS_MAX);
-    expect(one.settle(key, 1_000)).toBeNull();
+    expect(one.resolveConflict(key, 1_000)).toBeNull();
     expect(other.root()).toBe(one.root());
   });
 
@@ -120,7 +120,7 @@ describe('a key that a liar crowds', () => {
       const context = n === 1 ? inventedContext() : [];
       replica.merge(testRecord({ author: bob, key: 'k', sequence: n, context, stamp: at(0) }), 1_000);
     }
-    replica.settle('k', 1_000);
+    replica.resolveConflict('k', 1_000);
     expect(replica.live('k')).toHaveLength(1);
   });
 
@@ -171,7 +171,7 @@ describe('tombstones', () => {
     for (const record of [value, deletion, ...lies]) {
       replica.merge(record, 5_000);
       replica.collect(replica.lastSerial, Infinity, 1);
-      const changes = replica.takeChanges();
+      const changes = replica.drainChanges();
       for (const { serial } of changes?.put ?? []) stored.add(serial);
       for (const serial of changes?.remove ?? []) stored.delete(serial);
     }
@@ -248,14 +248,14 @@ describe('claims about a node’s own sequence', () => {
   it('cannot push it ahead of the clock after the first minute, in a vector or in a context', () => {
     const replica = replicaOf(ada);
     runToEnd(replica.loading(null, [], null, NOW - REPLICA_DEFAULTS.aheadMaxMs));
-    replica.noteOwnSequence(NOW * 1_000, NOW);
+    replica.observeOwnSequence(NOW * 1_000, NOW);
     let sequence = 0;
     for (let n = 0; n < 10; n += 1) {
       replica.write([{ key: 'k', value: '1' }], null, NOW + n);
-      sequence = replica.takeChanges()?.sequence ?? 0;
+      sequence = replica.drainChanges()?.sequence ?? 0;
       const claim = { author: ada.id, sequence: sequence + 1_000_000 };
       const stamp = { wallMs: NOW + 50_000, counter: 0 };
-      replica.noteOwnSequence(claim.sequence, NOW + n);
+      replica.observeOwnSequence(claim.sequence, NOW + n);
       replica.merge(
         testRecord({ author: eve, key: `e${n}`, sequence: n + 1, context: [claim], stamp }),
         NOW + n,
@@ -267,7 +267,7 @@ describe('claims about a node’s own sequence', () => {
   it('count after a restore, if the clock was half a minute ahead before', () => {
     const replica = replicaOf(ada);
     runToEnd(replica.loading(null, [], null, NOW));
-    expect(replica.noteOwnSequence((NOW + 30_000) * 1_000, NOW + 1_000)).toBe(true);
+    expect(replica.observeOwnSequence((NOW + 30_000) * 1_000, NOW + 1_000)).toBe(true);
   });
 
   it('do not break the rewrite of a record whose stamp was ahead', () => {
@@ -294,7 +294,7 @@ describe('a node that saw thousands of invented authors', () => {
     );
     const metadata = encodeMetadata({ ...replica.remembered(replica.vector), members: [] });
     expect(metadata.length).toBeLessThan(200);
-    const stored = (replica.takeChanges()?.put ?? []).map(({ serial, record }) => ({
+    const stored = (replica.drainChanges()?.put ?? []).map(({ serial, record }) => ({
       serial,
       bytes: keptForm(record),
     }));

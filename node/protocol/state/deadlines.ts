@@ -25,7 +25,7 @@ export class Deadlines {
   }
 
   add(deadline: Deadline): void {
-    if (!this.#places.has(deadline.id)) this.#settle(deadline, this.#heap.length);
+    if (!this.#places.has(deadline.id)) this.#sift(deadline, this.#heap.length);
   }
 
   /** Does nothing for a record that is not here. */
@@ -34,31 +34,31 @@ export class Deadlines {
     if (place === undefined) return;
     this.#places.delete(id);
     const last = this.#heap.pop();
-    if (last !== undefined && last.id !== id) this.#settle(last, place);
+    if (last !== undefined && last.id !== id) this.#sift(last, place);
   }
 
   /** Removes and returns the earliest one, if it is not later than `untilMs`. */
-  takeDue(untilMs: number): Deadline | null {
-    return this.#atMs(0) > untilMs ? null : this.#take(0);
+  popDue(untilMs: number): Deadline | null {
+    return this.#atMs(0) > untilMs ? null : this.#removeAt(0);
   }
 
-  /** Like `takeDue`, but any of those that are due, in O(log n) draws. @param rng from 0 to below 1 */
-  takeAnyDue(untilMs: number, rng: () => number): Deadline | null {
+  /** Like `popDue`, but any of those that are due, in O(log n) draws. @param rng from 0 to below 1 */
+  popAnyDue(untilMs: number, rng: () => number): Deadline | null {
     if (this.#atMs(0) > untilMs) return null;
     let place = this.#heap.length;
     do place = Math.floor(rng() * place);
     while (this.#atMs(place) > untilMs);
-    return this.#take(place);
+    return this.#removeAt(place);
   }
 
-  #take(place: number): Deadline | null {
+  #removeAt(place: number): Deadline | null {
     const deadline = this.#heap[place] ?? null;
     if (deadline !== null) this.remove(deadline.id);
     return deadline;
   }
 
   /** Fills the free place, and moves the deadline up or down to where it belongs. */
-  #settle(deadline: Deadline, free: number): void {
+  #sift(deadline: Deadline, free: number): void {
     let place = free;
     for (;;) {
       const parent = (place - 1) >> 1;

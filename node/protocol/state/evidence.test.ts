@@ -26,7 +26,7 @@ describe('what shows that a record was replaced', () => {
     expect(loaded.root()).toBe(root);
     for (const one of [replica, loaded]) {
       expect(one.merge(value, NOW)).toBe('covered');
-      expect(one.evidence.takeRevived().map(({ id }) => id)).toEqual([deletion.id]);
+      expect(one.evidence.drainRevived().map(({ id }) => id)).toEqual([deletion.id]);
       expect(one.get(value.key)?.winner.id).toBe(deletion.id);
       expect(one.root()).not.toBe(root);
     }
@@ -109,18 +109,18 @@ describe('what shows that a record was replaced', () => {
     }
     for (const one of values) expect(replica.merge(one, NOW)).toBe('covered');
     // Of the two that were forgotten, only the vector tells.
-    expect(replica.evidence.takeRevived()).toHaveLength(7);
+    expect(replica.evidence.drainRevived()).toHaveLength(7);
   });
 
   it('is in the context of a later write, which takes the place of the tombstone', () => {
     const replica = collected(replicaOf());
-    replica.takeChanges();
+    replica.drainChanges();
     const written = replica.write([{ key: value.key, value: '2' }], null, NOW);
     const [again] = written.ok ? written.records : [];
     expect(again?.context).toEqual([deletion.dot]);
-    expect(replica.takeChanges()?.remove).toHaveLength(1);
+    expect(replica.drainChanges()?.remove).toHaveLength(1);
     expect(replica.merge(value, NOW)).toBe('covered');
-    expect(replica.evidence.takeRevived()).toEqual([]);
+    expect(replica.evidence.drainRevived()).toEqual([]);
   });
 });
 
@@ -134,7 +134,7 @@ describe('a value that others say was deleted, without a proof', () => {
     const backup = replicaOf(undefined, testIdentity(3));
     backup.merge(value, NOW);
     expect(others.merge(value, NOW)).toBe('covered');
-    expect(others.evidence.takeRevived()).toEqual([]);
+    expect(others.evidence.drainRevived()).toEqual([]);
     const written = backup.write([{ key: value.key, value: decision }], null, NOW);
     backup.seal();
     const [record] = written.ok ? written.records : [];
@@ -159,6 +159,6 @@ function collected(replica: Replica): Replica {
 }
 
 function storedBy(replica: Replica): readonly { readonly serial: number; readonly bytes: Uint8Array }[] {
-  const put: readonly StoredRecord[] = replica.takeChanges()?.put ?? [];
+  const put: readonly StoredRecord[] = replica.drainChanges()?.put ?? [];
   return put.map(({ serial, record }) => ({ serial, bytes: keptForm(record) }));
 }

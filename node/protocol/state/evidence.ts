@@ -66,7 +66,7 @@ export class Evidence {
   }
 
   /** Tombstones that `isReplaced` has revived since the last call. */
-  takeRevived(): readonly SignedRecord[] {
+  drainRevived(): readonly SignedRecord[] {
     return this.#revived.length === 0 ? this.#revived : this.#revived.splice(0);
   }
 
@@ -83,7 +83,7 @@ export class Evidence {
     const isCollectable = record.value === null && !this.#hidesValue(record);
     const isShown = isCollectable || isOutdated(record, records.beforeChange(record.key));
     // mutation point: drop-replaced
-    if (isShown) this.#live.letGo(record);
+    if (isShown) this.#live.pruneReplaced(record);
     return isShown;
   }
 

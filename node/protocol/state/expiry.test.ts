@@ -44,7 +44,7 @@ it('returns the deadlines that are due and were not removed, earliest first', ()
         model.set(n, atMs);
       }
       const taken: number[] = [];
-      for (let due = deadlines.takeDue(70); due !== null; due = deadlines.takeDue(70)) taken.push(due.atMs);
+      for (let due = deadlines.popDue(70); due !== null; due = deadlines.popDue(70)) taken.push(due.atMs);
       expect(taken).toEqual([...model.values()].filter((atMs) => atMs <= 70).toSorted((a, b) => a - b));
       expect(deadlines.count).toBe(model.size - taken.length);
     }),

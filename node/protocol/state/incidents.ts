@@ -17,7 +17,7 @@ export type Incident =
 
 /** Finds equivocations among merged records, and holds the incidents until the step ends. */
 export class Incidents {
-  /** Evaluated in `take`, because a local record gets its seal only at the end of its step. */
+  /** Evaluated in `drain`, because a local record gets its seal only at the end of its step. */
   readonly #found: (() => Incident)[] = [];
   readonly #commits = new RecentCommits();
   /** dots that were reported, oldest first */
@@ -43,14 +43,14 @@ export class Incidents {
   /** @param removed what the record replaces */
   lookAtRemoved(record: SignedRecord, removed: readonly SignedRecord[]): void {
     const siblings = removed.filter((one) => isBlind(record, one)).length;
-    if (siblings > 0) this.note({ type: 'crowded', key: record.key, siblings });
+    if (siblings > 0) this.add({ type: 'crowded', key: record.key, siblings });
   }
 
-  note(incident: Incident): void {
+  add(incident: Incident): void {
     if (this.#found.length < INCIDENTS_MAX) this.#found.push(() => incident);
   }
 
-  take(): readonly Incident[] {
+  drain(): readonly Incident[] {
     return this.#found.splice(0).map((make) => make());
   }
 
@@ -72,7 +72,7 @@ const SAME_DOT_MAX = 8;
  * arrival, so all nodes keep the same ones:
  *
  *   - of one dot, those with the least ids;
- *   - of one reserved key, the greatest. Only its owner may write it, so no other node can settle its conflict.
+ *   - of one reserved key, the greatest. Only its owner may write it, so no other node can resolve its conflict.
  *
  * @param ofDot live records with the dot of this record
  * @param ofKey live records with its key

@@ -20,7 +20,7 @@ describe('a replica with large values', () => {
     write(KEYS, LARGE);
     commit();
     write(KEYS, null);
-    const before = (replica.takeChanges()?.before ?? []).flatMap(([, live]) => live);
+    const before = (replica.drainChanges()?.before ?? []).flatMap(([, live]) => live);
     expect(before.map(({ value, bytes }) => (value?.length ?? 0) + bytes.length)).toEqual(KEYS.map(() => 0));
   });
 
@@ -38,7 +38,7 @@ describe('a replica with large values', () => {
   it.each([500, 900, 1_100])('counts values of %d bytes as the members do that receive them', (length) => {
     const [author, member] = [make(), make()];
     author.write(KEYS, JSON.stringify('v'.repeat(length)));
-    for (const { record } of author.replica.takeChanges()?.put ?? [])
+    for (const { record } of author.replica.drainChanges()?.put ?? [])
       member.replica.merge(trustStored(record), NOW);
     const [here, there] = [author.replica.quotas, member.replica.quotas];
     expect([there.memory, there.store]).toEqual([here.memory, here.store]);
@@ -68,7 +68,7 @@ describe('a replica with large values', () => {
         NOW,
       ),
     );
-    expect(replica.takeIncidents()).toMatchObject([{ type: 'equivocation' }]);
+    expect(replica.drainIncidents()).toMatchObject([{ type: 'equivocation' }]);
   });
 
   it('shows the current value to a writer whose precondition fails', () => {
@@ -142,7 +142,7 @@ describe('a replica with large values', () => {
     for (let n = 0; n <= SIBLINGS_MAX; n += 1) merge('k', 2 + n);
     merge('other', 2);
     disk.clear();
-    expect(replica.settle('k', NOW)).toBeNull();
+    expect(replica.resolveConflict('k', NOW)).toBeNull();
   });
 });
 
@@ -163,7 +163,7 @@ function make(quotas: QuotaOptions = {}) {
     { ...REPLICA_DEFAULTS, ...quotas },
   );
   const commit = (): void => {
-    const { put = [], remove = [] } = replica.takeChanges() ?? {};
+    const { put = [], remove = [] } = replica.drainChanges() ?? {};
     for (const { serial, record } of put) disk.set(serial, keptForm(record));
     for (const serial of remove) disk.delete(serial);
   };

@@ -80,7 +80,7 @@ export class LiveRecords {
   readonly #trie = new MerkleTrie();
   readonly #tombstones = new Tombstones();
   readonly #changes = new PendingChanges();
-  readonly #isLarge = ({ bytes }: SignedRecord): boolean => this.#bodies.takes(bytes, 0);
+  readonly #isLarge = ({ bytes }: SignedRecord): boolean => this.#bodies.belongsOnDisk(bytes, 0);
   readonly collected: CollectedTombstones;
   readonly reserved = new ReservedKeys();
   /** of the records that this node wrote, and of all others */
@@ -136,8 +136,8 @@ export class LiveRecords {
     return !this.#changes.isEmpty;
   }
 
-  takeChanges(): RecordChanges {
-    return this.#changes.take();
+  drainChanges(): RecordChanges {
+    return this.#changes.drain();
   }
 
   /** Adds a record that the store does not have yet. @param removed what it replaces */
@@ -155,12 +155,12 @@ export class LiveRecords {
     const { kept, key, value } = record;
     this.#lastSerial += 1;
     const serial = this.#lastSerial;
-    this.#changes.noteBefore(key, NO_RECORDS);
+    this.#changes.recordBefore(key, NO_RECORDS);
     this.#dropCollectedOf(record);
     this.#store.putFirst(serial, record);
     this.#trie.setIn(kept, PATH_AT);
     if (value === null) this.#tombstones.add(serial, record);
-    else this.#noteDeadline(record);
+    else this.#trackDeadline(record);
     this.#count(isReserved(key) ? key : null, false, value !== null);
     this.#changes.put({ serial, record });
   }
@@ -181,7 +181,7 @@ export class LiveRecords {
 
   remove(record: SignedRecord): void {
     const before = this.#store.beforeChange(record.key);
-    this.#noteBefore(record.key, before);
+    this.#recordBefore(record.key, before);
     this.#forget(record.id);
     this.#reindex(record.key, before);
   }
@@ -203,7 +203,7 @@ export class LiveRecords {
   }
 
   /** Drops a record that was replaced on another node. */
-  letGo(record: SignedRecord): void {
+  pruneReplaced(record: SignedRecord): void {
     if (record.value === null) this.markCollected(record);
     else this.remove(record);
   }
@@ -211,9 +211,9 @@ export class LiveRecords {
   /** Makes a collected tombstone live again, because a member still has the value that it replaced. */
   restore(tombstone: SignedRecord): void {
     this.#dropCollected(tombstone);
-    const twins = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
+    const surplus = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
     this.add(tombstone, []);
-    for (const twin of twins) if (twin !== tombstone) this.remove(twin);
+    for (const record of surplus) if (record !== tombstone) this.remove(record);
     this.#trim(tombstone.key);
   }
 
@@ -261,12 +261,12 @@ export class LiveRecords {
    * Loads what the store kept, in pieces, before anything else.
    *
    * @param loaded called for each record, whose bytes are valid until the next one
-   * @param admit decides on a record beyond the first of its key. It returns what that replaces; null: it is not live
+   * @param accept decides on a record beyond the first of its key. It returns what that replaces; null: it is not live
    */
   *loading(
     records: Iterable<LoadedRecord>,
     loaded: (record: KeptRecord) => void,
-    admit: (record: SignedRecord) => readonly SignedRecord[] | null,
+    accept: (record: SignedRecord) => readonly SignedRecord[] | null,
   ): CooperativeTask<void> {
     const trie = new TrieLoad(this.#trie);
     let count = 0;
@@ -282,7 +282,7 @@ export class LiveRecords {
     const left = yield* this.#store.loaded();
     yield* trie.finishing();
     for (const stored of left) {
-      this.#reload(stored, admit(stored.record));
+      this.#reload(stored, accept(stored.record));
       // All that was loaded is durable: no reader needs to know the earlier records.
       this.#changes.forgetBefore();
       count += 1;
@@ -309,7 +309,7 @@ export class LiveRecords {
   #load(serial: number, kept: KeptRecord, trie: TrieLoad): void {
     this.#lastSerial = Math.max(this.#lastSerial, serial);
     if (kept.isTombstone) this.#tombstones.add(serial, kept);
-    else this.#noteDeadline(kept);
+    else this.#trackDeadline(kept);
     this.#count(kept.reservedKey, false, !kept.isTombstone);
     trie.add(kept.bytes, PATH_AT);
     this.#store.load(serial, kept);
@@ -325,14 +325,14 @@ export class LiveRecords {
   #put(stored: StoredRecord, removed: readonly SignedRecord[], draft: StoredDraft | null): void {
     const { serial, record } = stored;
     const before = this.#store.beforeChange(record.key);
-    this.#noteBefore(record.key, before);
+    this.#recordBefore(record.key, before);
     this.#lastSerial = Math.max(this.#lastSerial, serial);
     const only = before.length === 1 ? removed[0] : undefined;
     if (only === undefined) this.#store.put(serial, record);
     else this.#forgetSerial(only.id, this.#store.replace(only, stored));
     if (draft !== null) this.#store.markDraft(draft);
     if (record.value === null) this.#tombstones.add(serial, record);
-    else this.#noteDeadline(record);
+    else this.#trackDeadline(record);
     // mutation point: remove-replaced
     if (only === undefined) for (const gone of removed) this.#forget(gone.id);
     this.#dropCollectedOf(record);
@@ -340,13 +340,13 @@ export class LiveRecords {
   }
 
   /** Call it before the key changes. Large records are noted without their bodies. */
-  #noteBefore(key: string, live: readonly SignedRecord[]): void {
-    if (!live.some(this.#isLarge)) return this.#changes.noteBefore(key, live);
+  #recordBefore(key: string, live: readonly SignedRecord[]): void {
+    if (!live.some(this.#isLarge)) return this.#changes.recordBefore(key, live);
     const former = live.map((record) => {
       const serial = this.#isLarge(record) ? this.#store.serialOf(record.id) : null;
       return serial === null ? record : withoutBody(record, serial, this.#bodies);
     });
-    this.#changes.noteBefore(key, former);
+    this.#changes.recordBefore(key, former);
   }
 
   #forget(id: RecordId): void {
@@ -365,7 +365,7 @@ export class LiveRecords {
    * Reserved keys never expire: only their owner may write the tombstone. No record expires before its stamp, so the
    * stamp of the tombstone is never ahead.
    */
-  #noteDeadline(record: Pick<SignedRecord, 'id' | 'key' | 'dot' | 'stamp' | 'expiresAt'>): void {
+  #trackDeadline(record: Pick<SignedRecord, 'id' | 'key' | 'dot' | 'stamp' | 'expiresAt'>): void {
     const { expiresAt } = record;
     if (expiresAt === undefined) return;
     const { id, key, dot, stamp } = record;

@@ -14,11 +14,11 @@ import { isExpiry } from './expiry.ts';
 import type { SignedRecord } from './record.ts';
 
 /**
- * Live records of one key beyond which a node settles the conflict (`upkeep/sibling-limiter.ts`): each merge compares a
+ * Live records of one key beyond which a node resolves the conflict (`upkeep/sibling-limiter.ts`): each merge compares a
  * record with all live records of its key. Honest nodes create one per side of a partition.
  */
 export const SIBLINGS_MAX = 16;
-/** From this number on, further siblings are refused until the conflict is settled. */
+/** From this number on, further siblings are refused until the conflict is resolved. */
 export const SIBLINGS_FULL = 20;
 
 export interface Merged {

@@ -58,7 +58,7 @@ export class OwnSequence {
    */
   learnFrom({ dot, context }: SignedRecord, wallMs: number): void {
     this.learnDot(dot);
-    for (const { author, sequence } of context) if (author === this.#self) this.hear(sequence, wallMs);
+    for (const { author, sequence } of context) if (author === this.#self) this.observe(sequence, wallMs);
   }
 
   learnDot({ author, sequence }: Dot): void {
@@ -74,7 +74,7 @@ export class OwnSequence {
    *
    * @returns whether our sequence was raised
    */
-  hear(sequence: number, wallMs: number): boolean {
+  observe(sequence: number, wallMs: number): boolean {
     const credible = Math.max(firstSequence(0, wallMs), this.#proven + firstSequence(0, this.#aheadMaxMs));
     if (sequence <= this.#last || sequence > credible) return false;
     this.#last = sequence;

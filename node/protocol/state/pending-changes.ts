@@ -26,7 +26,7 @@ export class PendingChanges {
     this.#put.set(stored.serial, stored);
   }
 
-  /** A record that comes and goes between two calls of `take` is in neither list, unless it was a repair. */
+  /** A record that comes and goes between two calls of `drain` is in neither list, unless it was a repair. */
   remove(serial: number): void {
     const pending = this.#put.get(serial);
     this.#put.delete(serial);
@@ -35,11 +35,11 @@ export class PendingChanges {
   }
 
   /** Notes a key's live records before a change. */
-  noteBefore(key: string, live: readonly FormerRecord[]): void {
+  recordBefore(key: string, live: readonly FormerRecord[]): void {
     this.#before.push([key, live]);
   }
 
-  take(): RecordChanges {
+  drain(): RecordChanges {
     const changes: RecordChanges = {
       put: [...this.#put.values()],
       remove: [...this.#removed],

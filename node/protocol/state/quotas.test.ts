@@ -98,7 +98,7 @@ it('counts the deadlines of values that expire', () => {
 it('keeps no more for the deadline of a long key than it counts', () => {
   const replica = replicaOf(ada);
   replica.write([{ key: 'k'.repeat(500), value: '1', expiresAt: 9_000 }], null, 1_000);
-  const deadline = replica.deadlines.own.takeDue(9_000);
+  const deadline = replica.deadlines.own.popDue(9_000);
   expect(deadline).not.toBeNull();
   expect(Object.values(deadline ?? {}).join('').length).toBeLessThan(DEADLINE_BYTES);
 });

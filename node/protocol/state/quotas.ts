@@ -9,7 +9,7 @@ import type { Usage } from './write.ts';
 /** The free space of the store's disk. The caller checks clients' writes against it, and the core members' records. */
 export interface DiskQuota {
   /** Sets space aside for a member's record that is no delete. @returns false: it does not fit */
-  take(record: SignedRecord): boolean;
+  tryReserve(record: SignedRecord): boolean;
   /** Whether refused records may be requested again. After `true`, they are. */
   hasHeadroom(): boolean;
 }
@@ -70,7 +70,7 @@ export class Quotas {
     return (
       this.#memory.mayMerge(this.memory.bytes, record, liveOf, memory) &&
       this.#store.mayMerge(this.store.bytes, record, liveOf, store) &&
-      (record.value === null || (this.#disk?.take(record) ?? true))
+      (record.value === null || (this.#disk?.tryReserve(record) ?? true))
     );
   }
 

@@ -14,7 +14,7 @@ describe('a record out of a message', () => {
   it('is in the form that the store keeps', () => {
     const writer = replicaOf(bob);
     writer.write([{ key: 'large', value: `"${'x'.repeat(9_000)}"` }], null, 1_000);
-    const large = writer.takeChanges()?.put.map(({ record }) => record) ?? [];
+    const large = writer.drainChanges()?.put.map(({ record }) => record) ?? [];
     for (const record of received([...testCommits(ada, [1, 3, 16]).flat(), ...large])) {
       const { kept, ...alone } = record;
       expect(Buffer.from(keptForm(alone)).equals(kept ?? Buffer.alloc(0))).toBe(true);
@@ -39,7 +39,7 @@ describe('a record out of a message', () => {
         const records = script.flatMap(({ author, key, value, wallMs, isHeard }) => {
           const result = writers[author]?.write([{ key, value }], null, wallMs);
           if (result?.ok !== true) return [];
-          const written = writers[author]?.takeChanges()?.put.map(({ record }) => record) ?? [];
+          const written = writers[author]?.drainChanges()?.put.map(({ record }) => record) ?? [];
           if (isHeard) for (const one of written) writers[1 - author]?.merge(trustStored(one), wallMs);
           return written;
         });
@@ -72,11 +72,11 @@ function replicaOf(author: ReturnType<typeof testIdentity>): Replica {
 
 /** All that follows from the records, and what the store is told. */
 function seenOf(replica: Replica) {
-  const changes = replica.takeChanges();
+  const changes = replica.drainChanges();
   return {
     root: replica.root(),
     size: replica.size(),
-    reserved: replica.reserved.takeChanged(),
+    reserved: replica.reserved.drainChanged(),
     records: replica.recordCount(),
     tombstones: replica.tombstoneCount,
     vector: [...replica.vector.dots(null)],

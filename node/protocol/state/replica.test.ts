@@ -37,7 +37,7 @@ describe('replica', () => {
         store.commit(replica);
         const loaded = store.load(replicaOf(ada));
         expect(seenOf(loaded)).toEqual(seenOf(replica));
-        expect(loaded.takeChanges()).toBeNull();
+        expect(loaded.drainChanges()).toBeNull();
         expect(seenOf(loaded)).toEqual(seenOf(rebuilt(loaded, store)));
         const [next] = recordsOf(loaded.write([{ key: 'new', value: '1' }], null, 0));
         for (const { record } of store.records()) {
@@ -141,7 +141,7 @@ describe('replica', () => {
     ];
     const refused = { ok: false, reason: 'not-found', key: 'none', index: 3, winner: null };
     expect(replica.write(batch, null, 10)).toEqual(refused);
-    expect([replica.size(), replica.takeChanges()]).toEqual([0, null]);
+    expect([replica.size(), replica.drainChanges()]).toEqual([0, null]);
   });
 
   it('takes the later of two entries for one key', () => {
@@ -167,7 +167,7 @@ describe('replica', () => {
     ];
     expect(() => replica.write(batch, null, 10)).toThrow(CodecError);
     expect(replica.root()).toBe(root);
-    expect(replica.takeChanges()).toBeNull();
+    expect(replica.drainChanges()).toBeNull();
     expect(recordsOf(replica.write([{ key: 'a', value: '1' }], null, 10))[0]?.dot.sequence).toBe(1);
   });
 
@@ -224,7 +224,7 @@ describe('replica', () => {
     const replica = replicaOf(ada);
     const record = testRecord({ author: bob, stamp: { wallMs: 100_000, counter: 0 } });
     expect(replica.merge(record, 39_999)).toBe('ahead');
-    expect([replica.recordCount(), replica.takeChanges()]).toEqual([0, null]);
+    expect([replica.recordCount(), replica.drainChanges()]).toEqual([0, null]);
     expect(replica.merge(record, 40_000)).toBe('fresh');
     expect(replica.merge(record, 0)).toBe('known');
   });
@@ -247,7 +247,7 @@ describe('replica', () => {
     const replica = replicaOf(ada);
     const [first] = recordsOf(replica.write([{ key: 'k', value: '1' }], null, 10));
     const [last] = recordsOf(replica.write([{ key: 'k', value: '2' }], null, 10));
-    expect(replica.takeChanges()).toEqual({
+    expect(replica.drainChanges()).toEqual({
       put: [{ serial: 2, record: last }],
       remove: [],
       before: [
@@ -260,7 +260,7 @@ describe('replica', () => {
       counter: 1,
     });
     const [next] = recordsOf(replica.write([{ key: 'k', value: '3' }], null, 11));
-    expect(replica.takeChanges()).toEqual({
+    expect(replica.drainChanges()).toEqual({
       put: [{ serial: 3, record: next }],
       remove: [2],
       before: [['k', [last]]],
@@ -269,7 +269,7 @@ describe('replica', () => {
       wallMs: 11,
       counter: 0,
     });
-    expect(replica.takeChanges()).toBeNull();
+    expect(replica.drainChanges()).toBeNull();
   });
 
   it('treats everything that was loaded as durable, conflicts included', () => {
@@ -285,7 +285,7 @@ describe('replica', () => {
     );
     expect(replica.live('conflict')).toHaveLength(2);
     replica.write([{ key: 'other', value: '1' }], null, 10);
-    expect(replica.takeChanges()?.before.map(([key]) => key)).toEqual(['other']);
+    expect(replica.drainChanges()?.before.map(([key]) => key)).toEqual(['other']);
   });
 
   it('removes replaced records from the store when it loads', () => {
@@ -303,9 +303,9 @@ describe('replica', () => {
       { serial: 9, bytes: keptForm(young) },
     ];
     runToEnd(replica.loading(null, records, null, 0));
-    expect(replica.takeChanges()).toMatchObject({ put: [], remove: [7, 9] });
+    expect(replica.drainChanges()).toMatchObject({ put: [], remove: [7, 9] });
     replica.write([{ key: 'other', value: '1' }], null, 10);
-    expect(replica.takeChanges()?.put.map(({ serial }) => serial)).toEqual([10]);
+    expect(replica.drainChanges()?.put.map(({ serial }) => serial)).toEqual([10]);
   });
 
   it('loads once', () => {
@@ -402,7 +402,7 @@ class Store {
   #meta: Parameters<Replica['loading']>[0] = null;
 
   commit(replica: Replica): void {
-    const changes = replica.takeChanges();
+    const changes = replica.drainChanges();
     if (changes === null) return;
     for (const { serial, record } of changes.put) {
       expect(this.#serials.has(serial)).toBe(false);
@@ -479,7 +479,7 @@ describe('what a replica writes', () => {
   it('is sealed before the store gets it', () => {
     const replica = replicaOf(ada);
     replica.write([{ key: 'k', value: '1' }], null, 10);
-    const [stored] = replica.takeChanges()?.put ?? [];
+    const [stored] = replica.drainChanges()?.put ?? [];
     expect(stored && verifyRecord(stored.record)).not.toBeNull();
   });
 
@@ -489,7 +489,7 @@ describe('what a replica writes', () => {
     if (draft === undefined) return;
     const twin = testRecord({ author: ada, key: 'twin', sequence: draft.dot.sequence });
     replica.merge(twin, 10);
-    const [found] = replica.takeIncidents();
+    const [found] = replica.drainIncidents();
     if (found?.type !== 'equivocation') throw new Error('nobody was accused');
     expect(found.evidence).toEqual([draft, twin].map(evidenceOf));
     const [one, other] = [draft, twin].map((record) => verifyRecord(record));
@@ -500,7 +500,7 @@ describe('what a replica writes', () => {
     const replica = replicaOf(ada);
     const records = ['a', 'b', 'c', 'd'].map((key) => testRecord({ author: bob, key, sequence: 7 }));
     for (const record of records) replica.merge(record, 1_000);
-    expect(replica.takeIncidents()).toMatchObject([{ evidence: records.slice(0, 2).map(evidenceOf) }]);
+    expect(replica.drainIncidents()).toMatchObject([{ evidence: records.slice(0, 2).map(evidenceOf) }]);
   });
 });
 
@@ -523,9 +523,9 @@ describe('a store restored from a backup', () => {
     const replica = replicaOf(ada);
     const [now, ahead] = [1_767_225_600_000, 1_767_229_200_000];
     const own = testRecord({ author: ada, sequence: ahead * 1_000, stamp: { wallMs: now, counter: 0 } });
-    expect(replica.noteOwnSequence(own.dot.sequence + 7, now)).toBe(false);
+    expect(replica.observeOwnSequence(own.dot.sequence + 7, now)).toBe(false);
     replica.merge(own, now);
-    expect(replica.noteOwnSequence(own.dot.sequence + 7, now)).toBe(true);
+    expect(replica.observeOwnSequence(own.dot.sequence + 7, now)).toBe(true);
     const [next] = recordsOf(replica.write([{ key: 'next', value: '1' }], null, now));
     expect(next?.dot.sequence).toBe(own.dot.sequence + 8);
   });
@@ -592,7 +592,7 @@ describe('a collected tombstone', () => {
     expect(replica.collect(replica.lastSerial, Infinity, 10)).toBe(1);
     expect(replica.merge(value, value.stamp.wallMs)).toBe('covered');
     expect(replica.get(value.key)?.winner).toEqual(tombstone);
-    expect(replica.evidence.takeRevived()).toEqual([tombstone]);
+    expect(replica.evidence.drainRevived()).toEqual([tombstone]);
   });
 });
 

@@ -1,7 +1,7 @@
 /**
  * The state of one node: its live records, its clock and its sequence.
  *
- * Everything happens in memory and at once. `takeChanges` returns what must become durable; the caller flushes that
+ * Everything happens in memory and at once. `drainChanges` returns what must become durable; the caller flushes that
  * before it tells anybody (DESIGN P1).
  *
  * A record counts as replaced only if a signed record proves it: a live one, or a collected tombstone that is kept
@@ -96,7 +96,7 @@ interface LoadedClock {
 
 const FINGERPRINT_DOMAIN = Buffer.from('aethel/fingerprints/v1\0', 'latin1');
 
-/** One node's records. `write` and `merge` change them; `takeChanges` returns what to persist. */
+/** One node's records. `write` and `merge` change them; `drainChanges` returns what to persist. */
 export class Replica {
   readonly #self: NodeId;
   readonly #options: ReplicaOptions;
@@ -112,7 +112,7 @@ export class Replica {
   readonly evidence: Evidence;
   #clock: Stamp = STAMP_ZERO;
   readonly #incidents = new Incidents();
-  /** the last sequence that `takeChanges` returned */
+  /** the last sequence that `drainChanges` returned */
   #sequenceTaken = 0;
 
   constructor(modules: ReplicaModules, options: ReplicaOptions) {
@@ -158,7 +158,7 @@ export class Replica {
       this.#vector.add(dot);
     };
     yield* this.#live.loading(records, loaded, (record) => {
-      const { outcome, removed } = this.#admit(record, null);
+      const { outcome, removed } = this.#accept(record, null);
       return outcome === 'fresh' ? removed : null;
     });
     if (seen !== null) this.#log.load(seen.head);
@@ -168,8 +168,8 @@ export class Replica {
   }
 
   /** See `OwnSequence.hear`. */
-  noteOwnSequence(sequence: number, wallMs: number): boolean {
-    return this.#sequence.hear(sequence, wallMs);
+  observeOwnSequence(sequence: number, wallMs: number): boolean {
+    return this.#sequence.observe(sequence, wallMs);
   }
 
   /**
@@ -236,7 +236,7 @@ export class Replica {
     // mutation point: surplus-of-dot
     const surplus = surplusOf(record, ofDot, live);
     if (surplus.includes(record)) return this.#live.passOver(record);
-    const { outcome, removed } = this.#admit(record, wallMs);
+    const { outcome, removed } = this.#accept(record, wallMs);
     if (outcome === 'known') return outcome;
     if (outcome === 'covered') {
       // Its successor has overtaken it. A hole in the vector would stay for good, and look like lost gossip.
@@ -266,14 +266,14 @@ export class Replica {
    *
    * @returns null when there are not that many, or the winner's bytes are lost
    */
-  settle(key: string, wallMs: number): SignedRecord | null {
+  resolveConflict(key: string, wallMs: number): SignedRecord | null {
     const live = this.live(key);
     const [winner] = live;
     // mutation point: settle-crowd
     if (winner === undefined || live.length <= SIBLINGS_MAX || !isWhole(winner)) return null;
     const next = tickAfter(this.#clock, live, wallMs, this.#options.aheadMaxMs);
     const stamp = isExpiry(winner) ? expiryStampAfter(winner.stamp) : next;
-    this.#incidents.note({ type: 'crowded', key, siblings: live.length - 1 });
+    this.#incidents.add({ type: 'crowded', key, siblings: live.length - 1 });
     return this.#replace(
       this.#author.contextOf(live),
       { key, value: winner.value, expiresAt: winner.expiresAt, stamp },
@@ -466,21 +466,21 @@ export class Replica {
    *
    * @param isDue something besides the records changed, so the clock and the sequence are returned in any case
    */
-  takeChanges(isDue = false): Changes | null {
+  drainChanges(isDue = false): Changes | null {
     this.seal();
     forgetHoles(this.#vector, this.#live.records);
     const sequence = this.#sequence.last;
     if (!this.#live.hasChanged && sequence === this.#sequenceTaken && !isDue) return null;
     this.#sequenceTaken = sequence;
     const { wallMs, counter } = this.#clock;
-    return { ...this.#live.takeChanges(), commits: this.#log.take(), sequence, wallMs, counter };
+    return { ...this.#live.drainChanges(), commits: this.#log.drain(), sequence, wallMs, counter };
   }
 
   /** The incidents found since the last call. */
-  takeIncidents(): readonly Incident[] {
+  drainIncidents(): readonly Incident[] {
     // The evidence of an equivocation needs the seals of both records.
     if (!this.#incidents.isEmpty) this.seal();
-    return this.#incidents.take();
+    return this.#incidents.drain();
   }
 
   /** Makes a commit of all that was written since the last one. No other node may see a record before that. */
@@ -500,7 +500,7 @@ export class Replica {
   }
 
   /** Decides whether a record lives. @returns also what it replaces */
-  #admit(
+  #accept(
     record: SignedRecord,
     wallMs: number | null,
     isOwn = false,
@@ -531,7 +531,7 @@ export class Replica {
   }
 
   #addOwn(record: DraftRecord, wallMs: number): void {
-    const { outcome, removed } = this.#admit(record, wallMs, true);
+    const { outcome, removed } = this.#accept(record, wallMs, true);
     this.#drafts.push(record);
     if (outcome === 'fresh') this.#live.addDraft(record, removed);
   }

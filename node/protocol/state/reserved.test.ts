@@ -31,8 +31,8 @@ describe('a reserved key', () => {
     const replica = replicaOf();
     runToEnd(replica.loading(null, [{ serial: 1, bytes: keptForm(record) }], null, 0));
     expect(replica.size()).toBe(0);
-    expect([...replica.reserved.takeChanged()]).toEqual([key]);
-    expect(replica.reserved.takeChanged().size).toBe(0);
+    expect([...replica.reserved.drainChanged()]).toEqual([key]);
+    expect(replica.reserved.drainChanged().size).toBe(0);
   });
 
   it('cannot be written by clients, and only its owner writes it', () => {

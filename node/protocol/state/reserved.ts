@@ -50,7 +50,7 @@ export class ReservedKeys {
   }
 
   /** Keys whose records changed since the last call, the loaded ones included. */
-  takeChanged(): ReadonlySet<string> {
+  drainChanged(): ReadonlySet<string> {
     const changed = this.#changed;
     if (changed.size > 0) this.#changed = new Set();
     return changed;

@@ -5,7 +5,7 @@ import { trustStored } from '../state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { answer } from './answer.ts';
-import { Delta, Settled, WHOLE_SHARE } from './delta.ts';
+import { Delta, Exchanged, WHOLE_SHARE } from './delta.ts';
 import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
 import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './options.ts';
 import { recordsOf } from './messages.ts';
@@ -24,7 +24,7 @@ it.each([
   'keeps a tombstone unstable until an unreadable value of the %s page arrives',
   (_page, lost, recordsMax) => {
     const { ours, theirs, disk } = withConflictAt(lost);
-    const settled = new Settled();
+    const settled = new Exchanged();
     const stability = new Stability();
     const pull = (): void => {
       const delta = new Delta(SESSION_DEFAULTS, settled, NO_TRANSFER_LIMITS, WHOLE_SHARE);
@@ -32,12 +32,12 @@ it.each([
       for (let asked = delta.next(ours); asked !== null; asked = delta.next(ours)) {
         const reply = answer(asked, { refused: 0, covered: [] }, new VersionVector(), theirs, options);
         for (const record of recordsOf(reply)) ours.merge(trustStored(record), NOW);
-        expect(delta.take(reply)).toBeNull();
-        stability.hearUnlike(ours, settled, 0);
+        expect(delta.onReply(reply)).toBeNull();
+        stability.onDifferentRoots(ours, settled, 0);
       }
       // The next heartbeat states the whole vector.
-      settled.hear(theirs.vector.clone(), theirs.root());
-      stability.hearUnlike(ours, settled, 0);
+      settled.onVector(theirs.vector.clone(), theirs.root());
+      stability.onDifferentRoots(ours, settled, 0);
     };
     const bytes = disk.get(lost) ?? new Uint8Array();
 
@@ -59,14 +59,14 @@ it('still sends records to a peer that cannot read a value', () => {
   const roots = { local: ours.root(), remote: theirs.root() };
   const start = { peer: testIdentity(2).id, lung: 'http', at: 0, roots, isStuck: false } as const;
   const session = new Session(
-    { ...start, settled: new Settled(), limits: NO_TRANSFER_LIMITS, share: WHOLE_SHARE },
+    { ...start, exchanged: new Exchanged(), limits: NO_TRANSFER_LIMITS, share: WHOLE_SHARE },
     SESSION_DEFAULTS,
   );
   for (let asked = session.next(ours); asked !== null; asked = session.next(ours)) {
     for (const record of recordsOf(asked)) theirs.merge(trustStored(record), NOW);
     const reply = answer(asked, { refused: 0, covered: [] }, new VersionVector(), theirs, ANSWER_DEFAULTS);
     for (const record of recordsOf(reply)) ours.merge(trustStored(record), NOW);
-    expect(session.take(reply, ours)).toBeNull();
+    expect(session.onReply(reply, ours)).toBeNull();
   }
   expect(theirs.get('new')?.winner.value).toBe('1');
 });
@@ -79,7 +79,7 @@ function withConflictAt(conflict: number) {
   const theirs = replicaOf(2, new Bodies(reader, { packedBytesMax: 1_024, youngBytesMax: 0 }));
   for (const sequence of [1, 2, 3, 4]) {
     theirs.merge(testRecord({ author: testIdentity(3), key: `k${sequence}`, value: LARGE, sequence }), NOW);
-    for (const { serial, record } of theirs.takeChanges()?.put ?? []) disk.set(serial, keptForm(record));
+    for (const { serial, record } of theirs.drainChanges()?.put ?? []) disk.set(serial, keptForm(record));
   }
   const tombstone = testRecord({ author: testIdentity(4), key: `k${conflict}`, value: null });
   for (const replica of [ours, theirs]) replica.merge(tombstone, NOW);

@@ -28,7 +28,7 @@ export function answer(
       return compare(request, replica, options);
     case 'transfer': {
       const wanted = wantedRecords(request.want, replica);
-      const { taken, answered } = takeRecords(wanted, options.recordBytesMax, options.recordsMax);
+      const { taken, answered } = fitRecords(wanted, options.recordBytesMax, options.recordsMax);
       const acknowledgement = acknowledge(isPush(request) ? request.records : [], offered.refused);
       return {
         type: 'transferred',
@@ -104,7 +104,7 @@ function describe(prefix: string, replica: Replica, options: AnswerOptions): Dif
  * @param countMax the most records to look up
  * @returns records in the order wanted, as many as fit, at least one; `answered` counts those that are gone as well
  */
-export function takeRecords(
+export function fitRecords(
   wanted: Iterable<SignedRecord | null>,
   bytesMax: number,
   countMax: number = WRITTEN_MAX,

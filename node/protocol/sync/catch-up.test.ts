@@ -2,7 +2,7 @@ import { testIdentity } from '../../../test/support/records.ts';
 import { hashLeaf } from '../state/merkle.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { CatchUp } from './catch-up.ts';
-import { Settled } from './delta.ts';
+import { Exchanged } from './delta.ts';
 
 const author = testIdentity(1).id;
 const LACKED = 10_000;
@@ -13,10 +13,10 @@ it.each([
   ['got much and then nothing', 1, [9_000, 9_000, 9_000, 9_000], [true, true, true, false]],
   ['gets only newer records', LACKED + 1, [2 * LACKED], [false]],
 ])('judges a member that %s', (_how, first, lasts, verdicts) => {
-  const [catchUp, settled] = [new CatchUp(dots(1, LACKED)), new Settled()];
+  const [catchUp, exchanged] = [new CatchUp(dots(1, LACKED)), new Exchanged()];
   const look = (last: number): boolean => {
-    settled.hear(dots(first, last), hashLeaf([]));
-    return catchUp.hasAdvanced(settled);
+    exchanged.onVector(dots(first, last), hashLeaf([]));
+    return catchUp.hasAdvanced(exchanged);
   };
   expect(lasts.map(look)).toEqual(verdicts);
 });

@@ -5,7 +5,7 @@
  * members that can ask: they notice a slow donor themselves (donor-selector.ts).
  */
 import type { VersionVector } from '../state/version-vector.ts';
-import type { Settled } from './delta.ts';
+import type { Exchanged } from './delta.ts';
 import { CATCH_UP } from './options.ts';
 
 /** Watches whether a member's backlog of our records shrinks. */
@@ -23,9 +23,9 @@ export class CatchUp {
   }
 
   /** Whether enough has arrived lately. After `true`, the caller waits for `yieldFetchMs`. */
-  hasAdvanced(settled: Settled): boolean {
+  hasAdvanced(exchanged: Exchanged): boolean {
     const before = this.#lacked.count;
-    this.#lacked = settled.lackingThere(this.#lacked);
+    this.#lacked = exchanged.lackingThere(this.#lacked);
     const earned = (before - this.#lacked.count) / this.#recordsPerLook;
     const looks = Math.min(CATCH_UP.looksMax, this.#looksLeft + earned);
     this.#looksLeft = Math.max(0, looks - 1);

@@ -5,7 +5,7 @@
  * after an interruption.
  *
  * If a key was overwritten many times while both were apart, only its last record is sent, so the two vectors never
- * become equal. `Settled` remembers what a pass has settled in this way; else every session would look it up again.
+ * become equal. `Exchanged` remembers what a pass has covered in this way; else every session would look it up again.
  */
 import type { Digest } from '../ids.ts';
 import { isWhole } from '../state/memory/bodies.ts';
@@ -20,11 +20,11 @@ import type { SyncReply, SyncRequest } from './messages.ts';
 import { PushRejections } from './push-rejections.ts';
 
 /**
- * What was settled with one peer since it was met; forgotten when one of the two restarts.
+ * What was exchanged with one peer since it was met; forgotten when one of the two restarts.
  *
- * Differences subtract the settled dots first. The rest is recent, so the old holes of a long vector cost no time.
+ * Differences subtract the exchanged dots first. The rest is recent, so the old holes of a long vector cost no time.
  */
-export class Settled {
+export class Exchanged {
   #seen: VersionVector | null = null;
   #root: Digest | null = null;
   /** dots that the peer has seen and whose live records it has sent us */
@@ -68,7 +68,7 @@ export class Settled {
   }
 
   /** Both roots are equal, so both sides have the same live records. @param vector what we have seen */
-  hearEqual(vector: VersionVector, root: Digest): void {
+  onEqualRoots(vector: VersionVector, root: Digest): void {
     this.pushed = vector.clone();
     if (this.#seen === null) return;
     const certain = this.isCurrent(root) ? this.#seen : this.pulled.without(this.#assumed);
@@ -94,7 +94,7 @@ export class Settled {
    *   count
    * @param root of the peer at that moment
    */
-  hear(seen: VersionVector | null, root: Digest): void {
+  onVector(seen: VersionVector | null, root: Digest): void {
     if (seen !== null && this.#seen !== null && !this.#seen.isWithin(seen)) this.pushed = new VersionVector();
     this.#seen = seen;
     this.#root = root;
@@ -189,10 +189,10 @@ export const WHOLE_SHARE: Share = {
   pushMax: () => Number.POSITIVE_INFINITY,
 };
 
-/** One session's exchange by version vectors. Call `next` and `take` in turn. */
+/** One session's exchange by version vectors. Call `next` and `onReply` in turn. */
 export class Delta {
   readonly #options: DeltaOptions;
-  readonly #settled: Settled;
+  readonly #exchanged: Exchanged;
   readonly #limits: TransferLimits;
   readonly #share: Share;
   readonly #rejections = new PushRejections();
@@ -221,21 +221,21 @@ export class Delta {
   #hasMoved = false;
   /** our root when this pass began; records that were known, or refused, do not change it */
   #passRoot: Digest | null = null;
-  /** a record was not accepted, or not sent, on either side: nothing counts as settled */
+  /** a record was not accepted, or not sent, on either side: nothing counts as exchanged */
   hasGaps = false;
   pushed = 0;
   pulled = 0;
 
-  constructor(options: DeltaOptions, settled: Settled, limits: TransferLimits, share: Share) {
+  constructor(options: DeltaOptions, exchanged: Exchanged, limits: TransferLimits, share: Share) {
     this.#options = options;
-    this.#settled = settled;
+    this.#exchanged = exchanged;
     this.#limits = limits;
     this.#share = share;
   }
 
   /** What the peer has seen; null while it does not say, or has changed since. */
   get #seen(): VersionVector | null {
-    return this.#share.isCurrent || this.#isAnswered ? this.#settled.seen : null;
+    return this.#share.isCurrent || this.#isAnswered ? this.#exchanged.seen : null;
   }
 
   /** Dots that the peer is bringing; null while we do not know what it has. */
@@ -259,18 +259,17 @@ export class Delta {
   }
 
   /** Whether the version vectors say that neither side lacks anything. */
-  isSettled(replica: Replica): boolean {
+  isComplete(replica: Replica): boolean {
     const seen = this.#seen;
-    if (seen === null || !this.#settled.outstanding(seen, replica.vector).isWithin(this.#limits.unwanted))
+    if (seen === null || !this.#exchanged.outstanding(seen, replica.vector).isWithin(this.#limits.unwanted))
       return false;
-    return this.#settled.lackingThere(replica.vector).size === 0;
+    return this.#exchanged.lackingThere(replica.vector).size === 0;
   }
 
   /** Whether our vector is too long to send in a request. */
   isTooLong(replica: Replica): boolean {
     return (
-      replica.vector.size > this.#options.rangesMax &&
-      this.#settledHere(replica).size > this.#options.rangesMax
+      replica.vector.size > this.#options.rangesMax && this.#notNeeded(replica).size > this.#options.rangesMax
     );
   }
 
@@ -282,7 +281,7 @@ export class Delta {
   /** Something is still lacking that this session leaves to others. */
   hasLeft(replica: Replica): boolean {
     if (this.isLeftToPeer) return true;
-    const lacking = this.#settled.lackingHere(replica.vector);
+    const lacking = this.#exchanged.lackingHere(replica.vector);
     return lacking !== null && lacking.intersection(this.#elsewhere).size > 0;
   }
 
@@ -317,25 +316,25 @@ export class Delta {
     return isPulling ? this.#question(replica, after, []) : null;
   }
 
-  noteArrived(count: number): void {
+  countArrived(count: number): void {
     this.pulled += count;
   }
 
   /** Records in the reply must have been merged. @returns what is wrong with it; null when nothing is */
-  take(reply: SyncReply): string | null {
+  onReply(reply: SyncReply): string | null {
     if (reply.type !== 'missing') return 'wrong_reply_type';
     const { vector, records, after, root } = reply;
     if (after !== null && !isBehind(after, this.#pullAfter)) return 'no_progress';
     // A peer states no vector if its store takes no writes, it cannot read a record, or the vector is too long.
     const seen = vector.size === 0 && root !== EMPTY_ROOT ? null : vector;
-    this.#settled.hear(seen, root);
+    this.#exchanged.onVector(seen, root);
     this.#isAnswered = true;
     const refused = this.#pushing.filter(({ dot }) => seen?.has(dot) !== true);
     const taken = this.#pushing.length - refused.length;
     if (refused.length > 0) this.hasGaps = true;
-    if (seen !== null) this.#rejections.note(refused);
+    if (seen !== null) this.#rejections.record(refused);
     this.#pushing = [];
-    this.noteArrived(records.length);
+    this.countArrived(records.length);
     this.pushed += taken;
     if (taken > 0) this.#hasMoved = true;
     // A page without a vector may have left records out, so the claim of the first page no longer holds.
@@ -343,14 +342,14 @@ export class Delta {
     this.#pullAfter = after;
     this.#hasPulled = after === null;
     // Only the latest claim counts, so that a broken member's inventions do not pile up.
-    if (this.#hasPulled && !this.hasGaps) this.#settled.pulled = this.#pullVector.without(this.#elsewhere);
+    if (this.#hasPulled && !this.hasGaps) this.#exchanged.pulled = this.#pullVector.without(this.#elsewhere);
     return null;
   }
 
   #question(replica: Replica, after: Dot | null, records: readonly SignedRecord[]): SyncRequest {
     const elsewhere = this.#share.elsewhere();
     this.#elsewhere.join(elsewhere);
-    const vector = this.#settledHere(replica);
+    const vector = this.#notNeeded(replica);
     vector.join(elsewhere);
     this.#told = vector.clone();
     const bytesMax = Math.min(this.#limits.pull, this.#share.pageBytes(this.#pagesAsked));
@@ -378,7 +377,7 @@ export class Delta {
     if (!this.#hasPulled) return false;
     if (this.#seen === null) return true;
     if (!this.#isPushOver(replica)) return false;
-    if (!this.hasGaps && !this.isLeftToPeer) this.#settled.pushed.join(this.#pushVector);
+    if (!this.hasGaps && !this.isLeftToPeer) this.#exchanged.pushed.join(this.#pushVector);
     return true;
   }
 
@@ -398,7 +397,7 @@ export class Delta {
     const { pushBytesMax, pushRecordsMax: recordsMax } = this.#options;
     const bytesMax = Math.min(pushBytesMax, this.#limits.push);
     // With the current vector, a pass would last for as long as clients write.
-    const lacking = this.#settled.lackingThere(this.#pushVector);
+    const lacking = this.#exchanged.lackingThere(this.#pushVector);
     if (lacking.count > this.#share.pushMax()) {
       this.isLeftToPeer = true;
       return NOTHING;
@@ -408,11 +407,11 @@ export class Delta {
   }
 
   /** What we have seen, would refuse, or know that the peer need not look up. */
-  #settledHere(replica: Replica): VersionVector {
-    const settled = replica.vector.clone();
-    settled.join(this.#settled.pulled);
-    settled.join(this.#limits.unwanted);
-    return settled;
+  #notNeeded(replica: Replica): VersionVector {
+    const exchanged = replica.vector.clone();
+    exchanged.join(this.#exchanged.pulled);
+    exchanged.join(this.#limits.unwanted);
+    return exchanged;
   }
 }
 

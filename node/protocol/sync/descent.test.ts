@@ -25,7 +25,7 @@ it('ends although a liar keeps listing ids and subtrees, and knows that it is in
     if (question?.type !== 'compare') break;
     const differences = question.subtrees.map(lie);
     const reply = { type: 'differences', root, answered: differences.length, differences } as const;
-    expect(descent.take(reply, replica)).toBeNull();
+    expect(descent.onReply(reply, replica)).toBeNull();
   }
   expect(listed).toBeLessThanOrEqual(DESCENT_LISTED_MAX + IDS_A_REPLY);
   expect([transfers.hasGaps, descent.isCutShort]).toEqual([true, true]);
@@ -57,7 +57,7 @@ it('lists all records for an empty peer, but not in one step', () => {
       ({ prefix }) => ({ kind: 'entries', prefix, ids: [] }) as const,
     );
     const before = listed.size;
-    descent.take(
+    descent.onReply(
       { type: 'differences', root: question.root, answered: differences.length, differences },
       replica,
     );

@@ -43,7 +43,7 @@ export class Descent {
   }
 
   /** @returns what is wrong with the reply; null when nothing is */
-  take(reply: SyncReply, replica: Replica): string | null {
+  onReply(reply: SyncReply, replica: Replica): string | null {
     const asked = this.#asked;
     this.#asked = null;
     if (asked === null || reply.type !== 'differences') return 'wrong_reply_type';

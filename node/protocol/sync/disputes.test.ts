@@ -20,11 +20,11 @@ it('remembers a new value while there is room beside the old ones', () => {
   const old = Array.from({ length: DISPUTED_MAX - 1 }, (_, i) => ({ id: `${i}` as RecordId, key: 'old' }));
   const fresh = testRecord({ author, key: 'new' });
   step.begin({ monotonicMs: 0, wallMs: 0 });
-  disputes.hear(author.id, old);
-  disputes.hear(author.id, [...old, fresh]);
+  disputes.record(author.id, old);
+  disputes.record(author.id, [...old, fresh]);
   step.end();
   step.begin({ monotonicMs: 5_000, wallMs: 0 });
-  disputes.hear(author.id, [fresh]);
+  disputes.record(author.id, [fresh]);
   expect(step.end()).toMatchObject([{ event: { type: 'disputed', keys: ['new'] } }]);
 });
 
@@ -34,7 +34,7 @@ function reportsAfter(sequences: readonly number[]) {
   const disputes = new Disputes(step);
   return sequences.flatMap((sequence, session) => {
     step.begin({ monotonicMs: 5_000 * session, wallMs: 0 });
-    disputes.hear(author.id, [testRecord({ author, sequence, key: 'k' })]);
+    disputes.record(author.id, [testRecord({ author, sequence, key: 'k' })]);
     return step.end();
   });
 }

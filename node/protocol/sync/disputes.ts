@@ -24,7 +24,7 @@ export class Disputes {
   }
 
   /** @param values at the end of a session with this member */
-  hear(peer: NodeId, values: readonly Disputed[]): void {
+  record(peer: NodeId, values: readonly Disputed[]): void {
     const { now } = this.#step;
     const before = this.#since;
     const old = values.filter(({ id }) => before.has(id));

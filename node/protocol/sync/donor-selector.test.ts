@@ -3,7 +3,7 @@ import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { Settled } from './delta.ts';
+import { Exchanged } from './delta.ts';
 import { ThroughputWindow } from './throughput-window.ts';
 import { THROUGHPUT_WINDOW_MS, SYNC_DEFAULTS } from './options.ts';
 import { DonorSelector, type Fetching, type Partner, type Task } from './donor-selector.ts';
@@ -19,9 +19,9 @@ function vectorOf(count: number): VersionVector {
 }
 
 function partner(id: string, seen: VersionVector | null = vectorOf(MISSED)): Partner {
-  const settled = new Settled();
-  if (seen !== null) settled.hear(seen, ROOT);
-  return { id: id as NodeId, root: ROOT, settled };
+  const exchanged = new Exchanged();
+  if (seen !== null) exchanged.onVector(seen, ROOT);
+  return { id: id as NodeId, root: ROOT, exchanged };
 }
 
 /** A session with a member that says it has everything. */

@@ -12,7 +12,7 @@ import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
 import type { CatchUp } from './catch-up.ts';
-import type { Settled, Share } from './delta.ts';
+import type { Exchanged, Share } from './delta.ts';
 import { FIRST_PAGE_BYTES, PAGE_GROWTH, type SyncOptions } from './options.ts';
 import type { Session } from './session.ts';
 
@@ -36,7 +36,7 @@ export type Fetching = Pick<Session, 'heardAt' | 'peerRoot' | 'coming' | 'throug
 export interface Partner {
   readonly id: NodeId;
   readonly root: Digest | null;
-  readonly settled: Settled;
+  readonly exchanged: Exchanged;
   readonly catchUp?: CatchUp | null;
 }
 
@@ -61,15 +61,15 @@ export class DonorSelector {
   }
 
   taskWith(partner: Partner): Task {
-    const { settled } = partner;
+    const { exchanged } = partner;
     const { vector } = this.#modules.replica;
     if (this.#isSameRootComing(partner)) return 'wait';
-    const lacking = settled.lackingHere(vector);
+    const lacking = exchanged.lackingHere(vector);
     if (lacking === null) return 'either';
     const rest = lacking.without(this.elsewhere(partner));
     const { fetchMin } = this.#options;
     if (rest.count > fetchMin) return 'fetch';
-    const lackingThere = settled.lackingThere(vector).count;
+    const lackingThere = exchanged.lackingThere(vector).count;
     if (lackingThere > fetchMin) return 'leave';
     return rest.count + lackingThere === 0 && lacking.count > 0 ? 'wait' : 'either';
   }
@@ -77,7 +77,7 @@ export class DonorSelector {
   /** What a session that begins now has to do. @param isAlone nobody else could bring these records */
   shareOf(partner: Partner, task: Task, isAlone: boolean): Share {
     // If others are sending records, a page of one record shows what this member has and what is left for it to send.
-    const isCurrent = partner.settled.isCurrent(partner.root);
+    const isCurrent = partner.exchanged.isCurrent(partner.root);
     const isProbe = this.#isFetching(isCurrent);
     let pushesAll: boolean | undefined;
     return {
@@ -92,7 +92,7 @@ export class DonorSelector {
       },
       // With `leave`, the member has had its time to fetch the records. Over HTTP, only its answer shows progress.
       pushMax: () => {
-        pushesAll ??= task === 'leave' && partner.catchUp?.hasAdvanced(partner.settled) !== true;
+        pushesAll ??= task === 'leave' && partner.catchUp?.hasAdvanced(partner.exchanged) !== true;
         return pushesAll ? Number.POSITIVE_INFINITY : this.#options.fetchMin;
       },
     };
@@ -110,8 +110,8 @@ export class DonorSelector {
   /**
    * Whether this member's vector is unknown, while another member with the same root is already sending its records.
    */
-  #isSameRootComing({ id, root, settled }: Partner): boolean {
-    if (settled.isCurrent(root)) return false;
+  #isSameRootComing({ id, root, exchanged }: Partner): boolean {
+    if (exchanged.isCurrent(root)) return false;
     for (const session of this.#modules.sessions()) {
       const { peer, roots } = session.start;
       if (peer === id || (session.peerRoot ?? roots.remote) !== root) continue;
@@ -121,7 +121,7 @@ export class DonorSelector {
   }
 
   /** Dots that this member need not send, because others are bringing them. */
-  elsewhere({ id, settled: { seen } }: Partner): VersionVector {
+  elsewhere({ id, exchanged: { seen } }: Partner): VersionVector {
     const dots = new VersionVector();
     for (const session of this.#modules.sessions()) {
       if (session.start.peer === id || session.coming === null || this.#isLate(session, seen)) continue;

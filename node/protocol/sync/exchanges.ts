@@ -80,7 +80,7 @@ export class Exchanges {
 
   /** @returns what the question was for; null where nobody waits for the answer any more */
   answered(exchange: number, peer: NodeId, lung: LungName, reply: SyncReply): PendingExchange | null {
-    const underWay = this.#take(exchange);
+    const underWay = this.#remove(exchange);
     if (underWay !== null)
       this.#pageSizes.get(peer)?.[lung].passed(underWay.sent, loadOf(reply).bytes, this.#modules.step.now);
     return underWay;
@@ -88,7 +88,7 @@ export class Exchanges {
 
   /** @returns as `answered` */
   failed(exchange: number, peer: NodeId, lung: LungName, doubt: SizeFailure): PendingExchange | null {
-    const underWay = this.#take(exchange);
+    const underWay = this.#remove(exchange);
     if (underWay === null) return null;
     const { step } = this.#modules;
     const limited = this.#pageSizes.get(peer)?.[lung].failed(underWay.sent, doubt, step.now) ?? null;
@@ -134,7 +134,7 @@ export class Exchanges {
     };
   }
 
-  #take(exchange: number): PendingExchange | null {
+  #remove(exchange: number): PendingExchange | null {
     const underWay = this.#underWay.get(exchange) ?? null;
     this.#underWay.delete(exchange);
     return underWay;

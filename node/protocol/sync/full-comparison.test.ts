@@ -30,9 +30,9 @@ describe('a full comparison', () => {
   it('stays requested until one begins after the request', () => {
     const full = new FullComparison(PAUSES, 0.5);
     full.request(200);
-    full.note(100);
+    full.onFinished(100);
     expect(full.isDue(300, 0, true)).toBe(true);
-    full.note(300);
+    full.onFinished(300);
     expect(full.isDue(400, 0, true)).toBe(false);
   });
 
@@ -48,7 +48,7 @@ function secondsOf(full: FullComparison, first: number, last: number, isSuccesso
   const seconds: number[] = [];
   for (let second = first; second <= last; second += 1) {
     if (!full.isDue(1_000 * second, 0, isSuccessor)) continue;
-    full.note(1_000 * second);
+    full.onFinished(1_000 * second);
     seconds.push(second);
   }
   return seconds;

@@ -24,7 +24,7 @@ export class FullComparison {
   }
 
   /** This node has finished one. The member's own do not count, because only the asker learns the result. */
-  note(startedAt: number): void {
+  onFinished(startedAt: number): void {
     this.#lastAt = startedAt;
   }
 

@@ -1,11 +1,11 @@
 import { testIdentity } from '../../../test/support/records.ts';
 import { hashLeaf } from '../state/merkle.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { Settled } from './delta.ts';
+import { Exchanged } from './delta.ts';
 import { GossipProgress } from './gossip-progress.ts';
 
 const author = testIdentity(1).id;
-const OPTIONS = { settleMs: 400 };
+const OPTIONS = { deliveryMs: 400 };
 
 /** So many writes of one author. */
 function seen(count: number): VersionVector {
@@ -17,11 +17,11 @@ function seen(count: number): VersionVector {
 /** Asks at 0, 100, 200 … ms; roots differ from the start. @returns when a session is due, ms; null: not within 8 s */
 function dueAt(own: (now: number) => number, theirs: (now: number) => number | null): number | null {
   const flow = new GossipProgress();
-  const settled = new Settled();
+  const exchanged = new Exchanged();
   for (let now = 0; now <= 8_000; now += 100) {
     const told = theirs(now);
-    settled.hear(told === null ? null : seen(told), hashLeaf([]));
-    if (!flow.carries({ ...OPTIONS, now, beaconAt: now, unlikeSince: 0 }, seen(own(now)), settled))
+    exchanged.onVector(told === null ? null : seen(told), hashLeaf([]));
+    if (!flow.carries({ ...OPTIONS, now, beaconAt: now, unlikeSince: 0 }, seen(own(now)), exchanged))
       return now;
   }
   return null;
@@ -78,22 +78,22 @@ describe('a flow of writes', () => {
 });
 
 it('does not conclude from an old report that the member lacks a record', () => {
-  const [flow, settled] = [new GossipProgress(), new Settled()];
-  settled.hear(seen(5), hashLeaf([]));
+  const [flow, exchanged] = [new GossipProgress(), new Exchanged()];
+  exchanged.onVector(seen(5), hashLeaf([]));
   const carries = (now: number, beaconAt: number): boolean =>
-    flow.carries({ ...OPTIONS, now, beaconAt, unlikeSince: 0 }, seen(10), settled);
+    flow.carries({ ...OPTIONS, now, beaconAt, unlikeSince: 0 }, seen(10), exchanged);
   expect([carries(0, 0), carries(450, 50), carries(500, 500)]).toEqual([true, true, false]);
 });
 
 describe('a node that is far behind', () => {
   function behind() {
-    const [flow, settled] = [new GossipProgress(), new Settled()];
+    const [flow, exchanged] = [new GossipProgress(), new Exchanged()];
     const look = (now: number, own: number, theirs: number, coming = 0) => {
-      settled.hear(seen(theirs), hashLeaf([]));
+      exchanged.onVector(seen(theirs), hashLeaf([]));
       const carries = flow.carries(
         { ...OPTIONS, now, beaconAt: now, unlikeSince: 0 },
         seen(own),
-        settled,
+        exchanged,
         () => seen(coming),
       );
       return carries ? (flow.mayBeBehind ? 'waits' : 'may compare') : 'fetches';

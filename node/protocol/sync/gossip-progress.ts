@@ -4,8 +4,8 @@
  * getting what the other had a moment before.
  */
 import { VersionVector } from '../state/version-vector.ts';
-import type { Settled } from './delta.ts';
-import { POLLED_AUTHORS_MAX, POLLED_RANGES_MAX, REPORT_WAIT_TIMES, STALE_SETTLES } from './options.ts';
+import type { Exchanged } from './delta.ts';
+import { POLLED_AUTHORS_MAX, POLLED_RANGES_MAX, REPORT_WAIT_TIMES, STALE_DELIVERIES } from './options.ts';
 
 /** Times in ms. */
 export interface ProgressTimes {
@@ -15,7 +15,7 @@ export interface ProgressTimes {
   /** when the member last reported its state */
   readonly beaconAt: number;
   /** how long a record may be on its way */
-  readonly settleMs: number;
+  readonly deliveryMs: number;
 }
 
 /** What both sides had seen at some moment; null: the member did not say. */
@@ -42,32 +42,32 @@ export class GossipProgress {
 
   /**
    * @param own what we have seen
-   * @param settled what the member has seen, and what sessions have settled with it
+   * @param exchanged what the member has seen, and what sessions have exchanged with it
    * @param coming what sessions with other members are bringing in time (donor-selector.ts)
    * @returns whether gossip and those sessions keep both up to date, as far as is known
    */
   carries(
-    { now, unlikeSince, beaconAt, settleMs }: ProgressTimes,
+    { now, unlikeSince, beaconAt, deliveryMs }: ProgressTimes,
     own: VersionVector,
-    settled: Settled,
+    exchanged: Exchanged,
     coming: () => VersionVector = () => NO_DOTS,
   ): boolean {
-    const theirs = settled.seen;
+    const theirs = exchanged.seen;
     const mark = this.#mark !== null && this.#mark.at >= unlikeSince ? this.#mark : null;
-    const isOver = mark !== null && now - mark.at >= settleMs;
+    const isOver = mark !== null && now - mark.at >= deliveryMs;
     const due = (isOver ? mark.theirs : mark?.owed) ?? NO_DOTS;
-    // A record that was replaced before it arrived leaves a hole in the vector for good. Sessions settle such dots.
-    const owed = due.size === 0 ? NO_DOTS : settled.outstanding(due, own);
+    // A record that was replaced before it arrived leaves a hole in the vector for good. Sessions cover such dots.
+    const owed = due.size === 0 ? NO_DOTS : exchanged.outstanding(due, own);
     if (owed.size > 0 && !owed.isWithin(coming())) return false;
     if (mark !== null) {
       if (!isOver) return true;
       if (theirs === null) return false;
       const hasMoved = !mark.own.equals(own) || mark.theirs?.equals(theirs) === false;
       // An earlier report may predate records that were on their way.
-      const awaitsReport = beaconAt - mark.at < settleMs && now - mark.at < REPORT_WAIT_TIMES * settleMs;
-      if (!hasMoved || settled.lackingThere(mark.own).size > 0) return awaitsReport;
+      const awaitsReport = beaconAt - mark.at < deliveryMs && now - mark.at < REPORT_WAIT_TIMES * deliveryMs;
+      if (!hasMoved || exchanged.lackingThere(mark.own).size > 0) return awaitsReport;
     }
-    const followsPause = mark !== null && now - mark.at >= STALE_SETTLES * settleMs;
+    const followsPause = mark !== null && now - mark.at >= STALE_DELIVERIES * deliveryMs;
     this.#mark = { at: now, own: own.clone(), theirs: theirs?.clone() ?? null, owed, followsPause };
     return true;
   }

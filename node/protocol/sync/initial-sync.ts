@@ -15,7 +15,7 @@ import type { Replica } from '../state/replica.ts';
 import { isReserved } from '../state/reserved.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
-import type { Settled } from './delta.ts';
+import type { Exchanged } from './delta.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
 /** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
@@ -106,7 +106,10 @@ export class InitialSync {
     this.update();
   }
 
-  hear(id: NodeId, { records, isCatchingUp = false, isHealing = false, isWaiting = false }: Beacon): void {
+  onBeacon(
+    id: NodeId,
+    { records, isCatchingUp = false, isHealing = false, isWaiting = false }: Beacon,
+  ): void {
     const { step, replica } = this.#modules;
     // A node without addresses took itself for a new cluster, but replaces a lost member of an old one.
     if (!this.#hasHeard && records > replica.recordCount() + LEAD_RECORDS_MAX) {
@@ -154,12 +157,12 @@ export class InitialSync {
 
   #endLoss(loss: Loss, heard: readonly PeerSyncState[]): void {
     const { step, replica } = this.#modules;
-    for (const { id, root, settled } of heard) {
+    for (const { id, root, exchanged } of heard) {
       const source = this.#sources.get(id);
       if (source?.hasCaughtUp !== true) continue;
-      if (settled.isCurrent(root)) source.target ??= settled.seen?.clone() ?? null;
+      if (exchanged.isCurrent(root)) source.target ??= exchanged.seen?.clone() ?? null;
       const fetched =
-        root === replica.root() ? replica.vector : this.#hasReachedTarget(source, settled) && source.target;
+        root === replica.root() ? replica.vector : this.#hasReachedTarget(source, exchanged) && source.target;
       if (!fetched || !(loss.members?.includes(id) ?? this.#showsOurPast(fetched, loss))) continue;
       this.#loss = null;
       this.#state = 'done';
@@ -204,18 +207,18 @@ export class InitialSync {
   }
 
   /** Whether we have, or once had, all that this member had at some moment since our start. */
-  #isFetched({ id, root, settled }: PeerSyncState): boolean {
+  #isFetched({ id, root, exchanged }: PeerSyncState): boolean {
     const { replica } = this.#modules;
     const source = this.#sources.get(id);
     if (source === undefined) return root === replica.root();
-    if (settled.isCurrent(root)) source.target ??= settled.seen?.clone() ?? null;
-    source.isFetched ||= root === replica.root() || this.#hasReachedTarget(source, settled);
+    if (exchanged.isCurrent(root)) source.target ??= exchanged.seen?.clone() ?? null;
+    source.isFetched ||= root === replica.root() || this.#hasReachedTarget(source, exchanged);
     return source.isFetched;
   }
 
-  #hasReachedTarget(source: Source, settled: Settled): boolean {
+  #hasReachedTarget(source: Source, exchanged: Exchanged): boolean {
     const { replica } = this.#modules;
-    if (source.target === null || settled.outstanding(source.target, replica.vector).size > 0) return false;
+    if (source.target === null || exchanged.outstanding(source.target, replica.vector).size > 0) return false;
     if (source.target.isWithin(replica.vector)) return true;
     // Dots that never came were overwritten, or were collected tombstones. In that case we have too many values.
     source.ownValues = Math.min(source.ownValues, replica.recordCount() - replica.tombstoneCount);

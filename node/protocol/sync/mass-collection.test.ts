@@ -5,7 +5,7 @@ it.each([1_000, SHRINK_HOLD_MS])('ends the wait although a member shrinks every 
   const massCollection = new MassCollection();
   const replica = { recordCount: () => 1_000, tombstoneCount: 1_000 };
   for (let now = 0; now < 2 * SHRINK_HOLD_MAX_MS; now += everyMs) {
-    for (const records of [SHRINK_RECORDS_MIN, 0]) massCollection.hear(records, replica, now);
+    for (const records of [SHRINK_RECORDS_MIN, 0]) massCollection.onRecordCount(records, replica, now);
     expect(massCollection.isUnderWay(replica, now)).toBe(now < SHRINK_HOLD_MAX_MS);
   }
 });

@@ -16,25 +16,25 @@ export class MassCollection {
   #lastAt = -Infinity;
 
   /** @param records live on the member */
-  hear(records: number, replica: Counts, now: number): void {
-    this.#noteOwn(replica, now);
+  onRecordCount(records: number, replica: Counts, now: number): void {
+    this.#observeOwn(replica, now);
     // If we had no such tombstones, the member has lost records, and needs them at once.
     const hadTombstones = replica.tombstoneCount >= SHRINK_RECORDS_MIN || now - this.#lastAt < SHRINK_HOLD_MS;
-    if (hadTombstones) this.#note(this.#theirs - records, now);
+    if (hadTombstones) this.#onShrunk(this.#theirs - records, now);
     this.#theirs = records;
   }
 
   isUnderWay(replica: Counts, now: number): boolean {
-    this.#noteOwn(replica, now);
+    this.#observeOwn(replica, now);
     return now - this.#lastAt < SHRINK_HOLD_MS && now - this.#firstAt < SHRINK_HOLD_MAX_MS;
   }
 
-  #noteOwn(replica: Counts, now: number): void {
-    this.#note(this.#own - replica.recordCount(), now);
+  #observeOwn(replica: Counts, now: number): void {
+    this.#onShrunk(this.#own - replica.recordCount(), now);
     this.#own = replica.recordCount();
   }
 
-  #note(gone: number, now: number): void {
+  #onShrunk(gone: number, now: number): void {
     if (gone < SHRINK_RECORDS_MIN) return;
     // A new wait needs a pause after the last one, long enough for a session.
     if (now - this.#lastAt >= 3 * SHRINK_HOLD_MS) this.#firstAt = now;

@@ -11,7 +11,7 @@ export interface SyncOptions {
    * How long a record may be on its way, by gossip or by a push, before a session fetches it. Default 400 ms: gossip
    * needs p99 100 ms, and a push waits up to 200 ms.
    */
-  readonly settleMs: number;
+  readonly deliveryMs: number;
   /**
    * The pause between two full comparisons while writes keep the roots apart (full-comparison.ts). It doubles up to the
    * maximum. Default 5 … 30 s, a guess. Raising it delays the repair of what version vectors do not show; each
@@ -20,7 +20,7 @@ export interface SyncOptions {
   readonly fullPauseMinMs: number;
   readonly fullPauseMaxMs: number;
   /** The same for a record that probably nobody pushes to this node. Default 100 ms. */
-  readonly settleAssistedMs: number;
+  readonly polledDeliveryMs: number;
   /** How long the member whose turn it is may take to begin. Default 150 ms: a question over HTTP takes a few ms. */
   readonly yieldMs: number;
   /**
@@ -69,10 +69,10 @@ export interface SyncOptions {
 }
 
 export const SYNC_DEFAULTS: SyncOptions = {
-  settleMs: 400,
+  deliveryMs: 400,
   fullPauseMinMs: 5_000,
   fullPauseMaxMs: 30_000,
-  settleAssistedMs: 100,
+  polledDeliveryMs: 100,
   yieldMs: 150,
   yieldFetchMs: 1_000,
   fetchMin: 100,
@@ -237,9 +237,9 @@ export const CATCH_UP = { share: 1 / 100, recordsMin: 25, recordsMax: 500, looks
 
 // ── gossip-progress.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
-/** After this many times `settleMs`, an arrival says nothing about the present. A guess: ticks are 0.5 s apart. */
-export const STALE_SETTLES = 4;
-/** A member's next report is awaited for this many times `settleMs`. It must cover the gap between two polls. */
+/** After this many times `deliveryMs`, an arrival says nothing about the present. A guess: ticks are 0.5 s apart. */
+export const STALE_DELIVERIES = 4;
+/** A member's next report is awaited for this many times `deliveryMs`. It must cover the gap between two polls. */
 export const REPORT_WAIT_TIMES = 3;
 /** The answer to a poll has a vector up to this size: below 60 KB as text. Beyond, sessions repeat some pushes. */
 export const POLLED_AUTHORS_MAX = 256;

@@ -104,7 +104,7 @@ export class AdaptivePageSize {
       this.#hold(now);
       this.#recordMax = Math.min(this.#recordMax, sent.bytes - 1);
     }
-    return isHeld || isRecord ? this.#tell({ bytes: sent.bytes, isRecord }) : null;
+    return isHeld || isRecord ? this.#report({ bytes: sent.bytes, isRecord }) : null;
   }
 
   /** The lung was dead and is back: earlier failures say nothing about sizes. */
@@ -127,7 +127,7 @@ export class AdaptivePageSize {
     this.#holdMs = Math.min(2 * this.#holdMs, HOLD_MAX_MS);
   }
 
-  #tell(limited: Limited): Limited | null {
+  #report(limited: Limited): Limited | null {
     const what = limited.isRecord ? 'record' : 'message';
     if (this.#told[what]) return null;
     this.#told[what] = true;

@@ -2,7 +2,7 @@
 import { publicKeyOf, type Digest, type NodeId } from '../ids.ts';
 import type { Step } from '../step.ts';
 import type { CatchUp } from './catch-up.ts';
-import { Settled } from './delta.ts';
+import { Exchanged } from './delta.ts';
 import { Disputes } from './disputes.ts';
 import { GossipProgress } from './gossip-progress.ts';
 import { FullComparison } from './full-comparison.ts';
@@ -24,8 +24,8 @@ export interface PeerSyncState {
   readonly stability: Stability;
   /** its last write that we had when the roots were equal; so we lack nothing that it wrote before */
   equalSequence: number;
-  /** what its version vector says, and what was settled by it */
-  readonly settled: Settled;
+  /** what its version vector says, and what sessions have exchanged */
+  readonly exchanged: Exchanged;
   /** whether gossip keeps both up to date */
   readonly progress: GossipProgress;
   readonly full: FullComparison;
@@ -62,7 +62,7 @@ export function newPeerSyncState(id: NodeId, step: Step, options: SyncOptions): 
     equalSerial: 0,
     equalSequence: 0,
     stability: new Stability(),
-    settled: new Settled(),
+    exchanged: new Exchanged(),
     progress: new GossipProgress(),
     full: new FullComparison(options, shareOf(id)),
     massCollection: new MassCollection(),

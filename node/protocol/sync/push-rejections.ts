@@ -20,7 +20,7 @@ export class PushRejections {
   }
 
   /** @param refused pushed records that the member did not take */
-  note(refused: readonly SignedRecord[]): void {
+  record(refused: readonly SignedRecord[]): void {
     for (const record of refused.filter(needsSpace))
       this.#bytes.set(kindOf(record), this.#bytesLike(record) + record.bytes.length);
   }

@@ -23,7 +23,7 @@ export class RateLimiter {
   }
 
   /** Counts a request. @returns whether it is answered */
-  take(id: NodeId): boolean {
+  tryAcquire(id: NodeId): boolean {
     const bucket = this.#left.get(id);
     if (bucket === undefined) return false;
     const { now } = this.#step;

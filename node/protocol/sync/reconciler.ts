@@ -49,13 +49,13 @@ export interface ReconcilerModules {
     readonly dots: VersionVector;
     readonly lacksSpace: boolean;
     forgetNoSpace(): void;
-    noteCleared(id: NodeId): void;
+    markCleared(id: NodeId): void;
     isCleared(id: NodeId): boolean;
   };
   /** others may lack what a session taught us */
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
   /** this member's root has differed from ours for so long, in ms */
-  readonly noteUnlike: (unlikeMs: number) => void;
+  readonly onDifferentRoot: (unlikeMs: number) => void;
   /** whether this author's records may reach us only because we poll */
   readonly dependsOnPolls: (author: NodeId) => boolean;
 }
@@ -92,7 +92,7 @@ export class Reconciler {
   }
 
   /** What our heartbeat says of our state to this member. */
-  tell(id: NodeId): Pick<Beacon, 'root' | 'records' | 'vector'> {
+  beaconFor(id: NodeId): Pick<Beacon, 'root' | 'records' | 'vector'> {
     const { replica } = this.#modules;
     const { vector } = replica;
     const root = replica.root();
@@ -109,7 +109,7 @@ export class Reconciler {
   }
 
   /** What a member last said of its state. */
-  toldBy(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'stableSerial'> {
+  reportOf(id: NodeId): Pick<PeerReport, 'root' | 'isHealing' | 'stableSerial'> {
     const told = this.#peers.get(id);
     return {
       root: told?.root ?? null,
@@ -126,7 +126,7 @@ export class Reconciler {
     const unseen = VersionVector.ofRange(author, first, to).without(replica.vector);
     if (unseen.size === 0) return true;
     // Refused records count as pulled.
-    return refusals.dots.size === 0 && peer?.settled.hasPulled(unseen) === true;
+    return refusals.dots.size === 0 && peer?.exchanged.hasPulled(unseen) === true;
   }
 
   /** The serial up to which this member has everything stored here. */
@@ -138,7 +138,7 @@ export class Reconciler {
   isLacked(dot: Dot): boolean {
     const root = this.#modules.replica.root();
     for (const peer of this.#peers.values())
-      if (peer.root !== root && peer.settled.seen?.has(dot) !== true) return true;
+      if (peer.root !== root && peer.exchanged.seen?.has(dot) !== true) return true;
     return false;
   }
 
@@ -147,30 +147,30 @@ export class Reconciler {
     return this.#sessions.get(id)?.onTheirWay(this.#modules.replica) ?? NO_DOTS;
   }
 
-  hear(id: NodeId, { root, records, vector, isHealing }: Beacon): void {
+  onBeacon(id: NodeId, { root, records, vector, isHealing }: Beacon): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.isHealing = isHealing ?? false;
     peer.beaconAt = this.#modules.step.now;
-    peer.massCollection.hear(records, this.#modules.replica, this.#modules.step.now);
+    peer.massCollection.onRecordCount(records, this.#modules.replica, this.#modules.step.now);
     if (vector !== null) {
-      peer.settled.hear(vector, root);
-      this.noteOwn(id, vector);
+      peer.exchanged.onVector(vector, root);
+      this.checkOwnSequence(id, vector);
     }
-    this.noteRoot(id, root);
+    this.onRoot(id, root);
   }
 
-  noteRoot(id: NodeId, root: Digest): void {
+  onRoot(id: NodeId, root: Digest): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.root = root;
     const { replica } = this.#modules;
-    if (root !== replica.root()) return this.#noteUnlikeRoot(peer);
+    if (root !== replica.root()) return this.#onDifferentRoot(peer);
     this.#endShortage();
-    if (peer.equalSerial < replica.lastSerial) peer.settled.hearEqual(replica.vector, root);
+    if (peer.equalSerial < replica.lastSerial) peer.exchanged.onEqualRoots(replica.vector, root);
     peer.equalSerial = replica.lastSerial;
     peer.equalSequence = replica.vector.last(id);
-    peer.stability.hearEqual(replica.lastSerial);
+    peer.stability.onEqualRoots(replica.lastSerial);
     peer.full.onEqualRoots();
     peer.isUrgent = false;
     peer.unlikeSince = null;
@@ -178,14 +178,14 @@ export class Reconciler {
     peer.backoffMs = this.#options.sessionBackoffMinMs;
   }
 
-  #noteUnlikeRoot({ id, unlikeSince, stability, settled }: PeerSyncState): void {
+  #onDifferentRoot({ id, unlikeSince, stability, exchanged }: PeerSyncState): void {
     const { step, replica, refusals, isNeighbour, isFullMesh } = this.#modules;
     const hasWaited = unlikeSince !== null && step.now - unlikeSince >= EQUAL_ROOTS_WAIT_MS;
     if (isNeighbour(id) ? !hasWaited : !isFullMesh()) return;
     // Refused records count as pulled until `retryAll`, and one of them may conflict with a tombstone.
     if (refusals.dots.size > 0) return;
-    if (settled.forgetAssumed()) this.#sessions.get(id)?.noteWantedAgain();
-    stability.hearUnlike(replica, settled, step.now);
+    if (exchanged.forgetAssumed()) this.#sessions.get(id)?.markWantedAgain();
+    stability.onDifferentRoots(replica, exchanged, step.now);
   }
 
   /** Forgets the records refused for lack of space once no reachable neighbour has them. Any one may be full too. */
@@ -201,10 +201,11 @@ export class Reconciler {
   }
 
   /** A peer may have seen writes of ours that we do not remember: then our store is a restored backup. */
-  noteOwn(id: NodeId, vector: VersionVector): void {
+  checkOwnSequence(id: NodeId, vector: VersionVector): void {
     const { replica, self, step } = this.#modules;
     const sequence = vector.last(self);
-    if (replica.noteOwnSequence(sequence, step.wallMs)) step.emit({ type: 'restored', sequence, peer: id });
+    if (replica.observeOwnSequence(sequence, step.wallMs))
+      step.emit({ type: 'restored', sequence, peer: id });
   }
 
   /**
@@ -212,19 +213,19 @@ export class Reconciler {
    *
    * @param question null while its records are being verified
    */
-  noteQuestion(id: NodeId, question: SyncRequest | null = null): void {
+  onRequest(id: NodeId, question: SyncRequest | null = null): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
     peer.askedAt = this.#modules.step.now;
     if (question?.type !== 'delta') return;
-    const lacking = peer.settled.outstanding(question.vector, this.#modules.replica.vector);
+    const lacking = peer.exchanged.outstanding(question.vector, this.#modules.replica.vector);
     peer.isAhead = lacking.count > this.#options.fetchMin;
     if (!peer.isAhead) return;
     peer.isUrgent = true;
     this.consider(id);
   }
 
-  /** The next difference between our roots is settled at once. */
+  /** The next difference between our roots is repaired at once. */
   hurry(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer !== undefined) peer.isUrgent = true;
@@ -258,10 +259,10 @@ export class Reconciler {
 
   /** Records that were refused may be accepted now, so all members are asked again. */
   retryAll(): void {
-    for (const session of this.#sessions.values()) session.noteWantedAgain();
+    for (const session of this.#sessions.values()) session.markWantedAgain();
     for (const peer of this.#peers.values()) {
       peer.stuck = null;
-      peer.settled.pulled = new VersionVector();
+      peer.exchanged.pulled = new VersionVector();
       peer.isUrgent = true;
     }
   }
@@ -270,16 +271,16 @@ export class Reconciler {
   consider(id: NodeId): void {
     const peer = this.#peers.get(id);
     if (peer === undefined) return;
-    const { step, replica, reach, exchanges, isNeighbour, isFullMesh, noteUnlike } = this.#modules;
+    const { step, replica, reach, exchanges, isNeighbour, isFullMesh, onDifferentRoot } = this.#modules;
     const isAwaited = replica.tombstoneCount > 0 && isFullMesh() && peer.stability.isOverdue(step.now);
-    // The root of a member that is not a neighbour is stale, and its own neighbours settle what it lacks.
+    // The root of a member that is not a neighbour is stale, and its own neighbours repair what it lacks.
     const isPartner = isNeighbour(id) || isAwaited;
     if (!isPartner || peer.root === null || peer.root === replica.root()) {
       peer.unlikeSince = null;
       return;
     }
     peer.unlikeSince ??= step.now;
-    noteUnlike(peer.isUrgent ? Infinity : step.now - peer.unlikeSince);
+    onDifferentRoot(peer.isUrgent ? Infinity : step.now - peer.unlikeSince);
     const lung = reach.lungFor(id);
     const due = lung === null ? null : this.#due(peer, peer.unlikeSince);
     const task = due === null ? null : this.#taskWith(peer);
@@ -292,7 +293,7 @@ export class Reconciler {
     peer.isUrgent = false;
     peer.isAhead = false;
     peer.isUnfinished = true;
-    const { settled, stuck, root: remote } = peer;
+    const { exchanged, stuck, root: remote } = peer;
     const local = replica.root();
     const isStuck = stuck !== null && stuck.local === local && stuck.remote === remote;
     const limits = exchanges.limitsFor(id, lung);
@@ -301,7 +302,7 @@ export class Reconciler {
     const roots = { local, remote };
     const conditions = { isStuck, isMassCollecting, ...due };
     const session = new Session(
-      { peer: id, lung, at: step.now, roots, settled, limits, share, ...conditions },
+      { peer: id, lung, at: step.now, roots, exchanged, limits, share, ...conditions },
       SESSION_DEFAULTS,
     );
     this.#sessions.set(id, session);
@@ -311,12 +312,12 @@ export class Reconciler {
   }
 
   /** The answer to a session's question; its records are merged already. */
-  take(session: Session, reply: SyncReply): void {
+  onReply(session: Session, reply: SyncReply): void {
     const { replica, step } = this.#modules;
     session.heardAt = step.now;
     if (reply.type === 'transferred' && this.#needsEqualRoots(session.start))
       for (const record of reply.records) if (replica.evidence.revive(record)) session.mustTellRoot = true;
-    const wrong = session.take(reply, replica);
+    const wrong = session.onReply(reply, replica);
     if (wrong === null) this.#continue(session);
     else this.#end(session, wrong);
   }
@@ -352,15 +353,15 @@ export class Reconciler {
   #due(peer: PeerSyncState, unlikeSince: number): Pick<SessionStart, 'full'> | null {
     const { step, replica, refusals } = this.#modules;
     const { now } = step;
-    const { settleAssistedMs, sessionsMax } = this.#options;
+    const { polledDeliveryMs, sessionsMax } = this.#options;
     // Comparing a long vector in every tick would take milliseconds, and no session may begin yet.
     if (now < peer.notBefore && replica.vector.size > BEACON_RANGES_MAX) return null;
-    const settleMs = step.scaledMs(this.#options.settleMs);
+    const deliveryMs = step.scaledMs(this.#options.deliveryMs);
     const coming = (): VersionVector => this.#donors.elsewhere(peer);
     const isCarried = peer.progress.carries(
-      { now, unlikeSince, beaconAt: peer.beaconAt, settleMs },
+      { now, unlikeSince, beaconAt: peer.beaconAt, deliveryMs },
       replica.vector,
-      peer.settled,
+      peer.exchanged,
       coming,
     );
     // A member that is no neighbour gets a single session, when it holds back tombstones.
@@ -368,22 +369,22 @@ export class Reconciler {
     const mustFetch = this.#mustFetch(peer);
     const needsDelta = !isCarried || mustFetch || peer.isUrgent || isSingle;
     // Without the member's vector, or without room for its records, only comparisons show what it has.
-    const isSuccessor = peer.settled.seen === null || refusals.lacksSpace || peer.id === this.#successor();
+    const isSuccessor = peer.exchanged.seen === null || refusals.lacksSpace || peer.id === this.#successor();
     const isFull =
       (isSingle || peer.full.isDue(now, unlikeSince, isSuccessor)) &&
       !peer.massCollection.isUnderWay(replica, now);
     if (!needsDelta && (!isFull || peer.progress.mayBeBehind)) return null;
-    const waitMs = peer.isUrgent ? 0 : mustFetch ? step.scaledMs(settleAssistedMs) : settleMs;
+    const waitMs = peer.isUrgent ? 0 : mustFetch ? step.scaledMs(polledDeliveryMs) : deliveryMs;
     if (now - unlikeSince < waitMs || now < peer.notBefore) return null;
     if (this.#sessions.has(peer.id) || this.#sessions.size >= sessionsMax) return null;
     return isFull ? { full: needsDelta ? 'after_delta' : 'at_once' } : {};
   }
 
   /** Whether the member has records that probably nobody pushes to us. Without its vector, its own ones may be such. */
-  #mustFetch({ id, settled }: PeerSyncState): boolean {
+  #mustFetch({ id, exchanged }: PeerSyncState): boolean {
     const { reach, replica, dependsOnPolls } = this.#modules;
     if (!reach.isAssisted(id)) return false;
-    return (settled.lackingHere(replica.vector)?.authors() ?? [id]).some(dependsOnPolls);
+    return (exchanged.lackingHere(replica.vector)?.authors() ?? [id]).some(dependsOnPolls);
   }
 
   /** The next neighbour within reach, on a ring in the order of the ids. */
@@ -413,13 +414,13 @@ export class Reconciler {
     const canAsk = lung === 'p2p' || step.now - (peer.askedAt ?? -Infinity) < UNASKED_MS;
     if (task === 'either' || isOurs || !canAsk) peer.catchUp = null;
     if (task === 'leave' && isOurs) return false;
-    if (task === 'leave' && canAsk) peer.catchUp ??= new CatchUp(peer.settled.lackingThere(replica.vector));
+    if (task === 'leave' && canAsk) peer.catchUp ??= new CatchUp(peer.exchanged.lackingThere(replica.vector));
     peer.dueSince ??= step.now;
     // With no change of health, the member has seen the difference for as long as we have, and has not asked.
     const hasHadItsTurn = task === 'leave' && !canAsk && !peer.isUrgent;
     if (step.now - peer.dueSince < this.#yieldMs(peer.id, hasHadItsTurn ? 'either' : task)) return true;
     peer.dueSince = step.now;
-    return task === 'leave' && peer.catchUp?.hasAdvanced(peer.settled) === true;
+    return task === 'leave' && peer.catchUp?.hasAdvanced(peer.exchanged) === true;
   }
 
   /**
@@ -443,7 +444,7 @@ export class Reconciler {
     const { step, replica, exchanges } = this.#modules;
     const message = session.isAsking ? null : session.next(replica);
     const { peer, lung } = session.start;
-    for (const { strategy, reason } of session.takeSteps())
+    for (const { strategy, reason } of session.drainSteps())
       step.emit({ type: 'strategy', peer, lung, strategy, reason });
     if (message !== null) return exchanges.ask(peer, lung, message, { kind: 'session', session });
     if (!session.isAsking) this.#end(session, null);
@@ -454,7 +455,7 @@ export class Reconciler {
     const { peer: id, lung, at, roots } = session.start;
     this.#sessions.delete(id);
     exchanges.abandon(session);
-    if (failure === null && !session.transfers.hasRefused) this.#letGo(session);
+    if (failure === null && !session.transfers.hasRefused) this.#pruneReplaced(session);
     const [local, remote] = [replica.root(), session.peerRoot];
     const isEqual = remote === local;
     // Records that were carried may have been known: only a changed root says that the session helped.
@@ -464,7 +465,7 @@ export class Reconciler {
     if (peer !== undefined) {
       if (failure === null && session.strategy === 'descent') this.#compared(peer, session);
       peer.isUnfinished = failure !== null;
-      peer.stability.noteSession(step.now);
+      peer.stability.onSessionEnd(step.now);
       // What this session has pushed is no sign of another donor.
       if (!session.isLeftToPeer) peer.catchUp = null;
       // If the session left records to other sessions, check again soon: those may fail.
@@ -491,25 +492,25 @@ export class Reconciler {
     { id, full, stability }: PeerSyncState,
     { start, transfers, comparison, isCutShort }: Session,
   ): void {
-    full.note(start.at);
-    stability.noteComparison(comparison);
-    if (!transfers.hasRefused && !isCutShort) this.#modules.refusals.noteCleared(id);
+    full.onFinished(start.at);
+    stability.onComparison(comparison);
+    if (!transfers.hasRefused && !isCutShort) this.#modules.refusals.markCleared(id);
     this.#endShortage();
   }
 
-  /** @param isSettled the session did what it could */
-  #backOff(peer: PeerSyncState, isSettled: boolean): void {
+  /** @param isFinished the session did what it could */
+  #backOff(peer: PeerSyncState, isFinished: boolean): void {
     const { sessionBackoffMinMs, sessionBackoffMaxMs } = this.#options;
     const { step, rng } = this.#modules;
     peer.notBefore = step.now + jitter(step.scaledMs(peer.backoffMs), SESSION_JITTER, rng);
-    peer.backoffMs = isSettled ? sessionBackoffMinMs : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
+    peer.backoffMs = isFinished ? sessionBackoffMinMs : Math.min(peer.backoffMs * 2, sessionBackoffMaxMs);
   }
 
   /** Drops the records that the peer has replaced, if there is signed proof. */
-  #letGo({ start, transfers }: Session): void {
+  #pruneReplaced({ start, transfers }: Session): void {
     const disputed = this.pruner.concede(transfers.absent);
     // The proof may be among the records that did not arrive.
     if (!transfers.hasGaps && transfers.missed.size === 0)
-      this.#peers.get(start.peer)?.disputes.hear(start.peer, disputed);
+      this.#peers.get(start.peer)?.disputes.record(start.peer, disputed);
   }
 }

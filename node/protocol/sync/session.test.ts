@@ -6,7 +6,7 @@ import { testIdentity } from '../../../test/support/records.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import { answer } from './answer.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
-import { Settled, WHOLE_SHARE } from './delta.ts';
+import { Exchanged, WHOLE_SHARE } from './delta.ts';
 import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
 import { ANSWER_DEFAULTS, SESSION_DEFAULTS, type AnswerOptions, type SessionOptions } from './options.ts';
 import { recordsOf, type Offered, type SyncReply, type SyncRequest } from './messages.ts';
@@ -34,7 +34,7 @@ describe('a session between two replicas', () => {
     fc.assert(
       fc.property(keys(), keys(), keys(), (onlyOurs, onlyTheirs, shared) => {
         const [ours, theirs] = twoReplicas(onlyOurs, onlyTheirs, shared);
-        const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
+        const end = reconcile(ours, theirs, { start: { exchanged: unexplained(ours, theirs) } });
         expect(end.wrong).toBeNull();
         expect(ours.root()).toBe(theirs.root());
         if (onlyOurs.length + onlyTheirs.length > 0) expect(end.strategies).toContain('descent');
@@ -53,8 +53,8 @@ describe('a session between two replicas', () => {
         recordBytesMax: 600,
       };
       const narrow: SessionOptions = { ...SESSION_DEFAULTS, subtreesMax: 3, wantMax: 5, pushBytesMax: 700 };
-      const settled = isUnexplained ? unexplained(ours, theirs) : new Settled();
-      const end = reconcile(ours, theirs, { options: narrow, answering: tight, start: { settled } });
+      const exchanged = isUnexplained ? unexplained(ours, theirs) : new Exchanged();
+      const end = reconcile(ours, theirs, { options: narrow, answering: tight, start: { exchanged } });
       expect(end.wrong).toBeNull();
       expect(ours.root()).toBe(theirs.root());
     }
@@ -75,9 +75,9 @@ describe('a session between two replicas', () => {
         NOW,
       );
       ours.seal();
-      const settled = strategy === 'delta' ? new Settled() : unexplained(ours, full);
+      const exchanged = strategy === 'delta' ? new Exchanged() : unexplained(ours, full);
 
-      const end = reconcile(ours, full, { start: { settled } });
+      const end = reconcile(ours, full, { start: { exchanged } });
 
       expect([end.wrong, end.strategies[0]]).toEqual([null, strategy]);
       expect(small.map((key) => full.versionOf(key))).toEqual(small.map((key) => ours.versionOf(key)));
@@ -122,9 +122,9 @@ describe('a page asked ahead', () => {
       if (question !== null && next === null) session.forgetAhead();
       const [part, rest] = [page.records.slice(0, 3), page.records.slice(3)];
       mergeAll(ours, { ...page, records: part });
-      session.noteArrived(part.length);
+      session.countArrived(part.length);
       mergeAll(ours, { ...page, records: rest });
-      expect(session.take({ ...page, records: rest }, ours)).toBeNull();
+      expect(session.onReply({ ...page, records: rest }, ours)).toBeNull();
       if (!session.isAsking) next = ask(session.next(ours));
       page = next;
     }
@@ -154,9 +154,9 @@ describe('a page asked ahead', () => {
     session.next(ours);
     expect(session.nextAhead(after, ours)).toMatchObject({ type: 'delta', after, records: [] });
     expect(session.nextAhead({ ...after, sequence: 3 }, ours)).toBeNull();
-    const settled = new Settled();
-    settled.hear(theirs.vector.clone(), theirs.root());
-    const pushing = new Session(startOf({ settled }), SESSION_DEFAULTS);
+    const exchanged = new Exchanged();
+    exchanged.onVector(theirs.vector.clone(), theirs.root());
+    const pushing = new Session(startOf({ exchanged }), SESSION_DEFAULTS);
     pushing.next(ours);
     expect(pushing.nextAhead(after, ours)).toBeNull();
   });
@@ -177,9 +177,9 @@ describe('a delta of version vectors', () => {
 
   it('moves records both ways in one round trip when the peer has said what it has seen', () => {
     const [ours, theirs] = twoReplicas(range('a', 20), range('b', 30), range('c', 100));
-    const settled = new Settled();
-    settled.hear(theirs.vector.clone(), theirs.root());
-    const end = reconcile(ours, theirs, { start: { settled } });
+    const exchanged = new Exchanged();
+    exchanged.onVector(theirs.vector.clone(), theirs.root());
+    const end = reconcile(ours, theirs, { start: { exchanged } });
     expect(end).toMatchObject({ wrong: null, roundTrips: 1, pulled: 30, pushed: 20, strategies: ['delta'] });
     expect(ours.root()).toBe(theirs.root());
   });
@@ -197,10 +197,10 @@ describe('a delta of version vectors', () => {
   it('goes on where a cut ended the session', () => {
     const [ours, theirs] = twoReplicas([], range('b', 500), []);
     const answering = { ...ANSWER_DEFAULTS, recordBytesMax: 20_000 };
-    const settled = new Settled();
-    const cut = reconcile(ours, theirs, { answering, start: { settled }, roundTripsMax: 3 });
+    const exchanged = new Exchanged();
+    const cut = reconcile(ours, theirs, { answering, start: { exchanged }, roundTripsMax: 3 });
     expect(cut.pulled).toBeGreaterThan(50);
-    const rest = reconcile(ours, theirs, { answering, start: { settled: new Settled() } });
+    const rest = reconcile(ours, theirs, { answering, start: { exchanged: new Exchanged() } });
     expect(rest.pulled).toBe(500 - cut.pulled);
     expect(ours.root()).toBe(theirs.root());
   });
@@ -208,11 +208,11 @@ describe('a delta of version vectors', () => {
   it('looks a dead dot up once, not in every session', () => {
     const [ours, theirs] = twoReplicas([], [], range('c', 10));
     for (let n = 0; n < 50; n += 1) write(theirs, 'c1', String(n));
-    const settled = new Settled();
-    reconcile(ours, theirs, { start: { settled } });
+    const exchanged = new Exchanged();
+    reconcile(ours, theirs, { start: { exchanged } });
     expect(ours.root()).toBe(theirs.root());
     expect(theirs.vector.without(ours.vector).countAfter(null)).toBe(49);
-    expect(theirs.vector.without(ours.vector).without(settled.pulled).size).toBe(0);
+    expect(theirs.vector.without(ours.vector).without(exchanged.pulled).size).toBe(0);
   });
 
   it('goes on to a descent when what comes is known, or not taken', () => {
@@ -222,11 +222,11 @@ describe('a delta of version vectors', () => {
     const session = new Session(startOf({}), SESSION_DEFAULTS);
     const strategies: string[] = [];
     for (let question = session.next(ours); question !== null; question = session.next(ours)) {
-      strategies.push(...session.takeSteps().map(({ strategy }) => strategy));
+      strategies.push(...session.drainSteps().map(({ strategy }) => strategy));
       const reply = answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS);
       // Refused: a stamp beyond our clock.
-      if (recordsOf(reply).length > 0) session.noteGap();
-      expect(session.take(reply, ours)).toBeNull();
+      if (recordsOf(reply).length > 0) session.markGap();
+      expect(session.onReply(reply, ours)).toBeNull();
     }
     expect(strategies).toContain('descent');
   });
@@ -237,9 +237,9 @@ describe('a delta of version vectors', () => {
     const session = new Session(start, SESSION_DEFAULTS);
     const question = session.next(ours);
     if (question === null) throw new Error('a session asks at least once');
-    if (isWanted) session.noteWantedAgain();
-    session.take(answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS), ours);
-    expect(start.settled.pulled.count).toBe(isWanted ? 0 : 1);
+    if (isWanted) session.markWantedAgain();
+    session.onReply(answer(question, { refused: 0, covered: [] }, VECTOR, theirs, ANSWER_DEFAULTS), ours);
+    expect(start.exchanged.pulled.count).toBe(isWanted ? 0 : 1);
   });
 
   it('ends although both sides go on writing', () => {
@@ -269,7 +269,7 @@ describe('a delta of version vectors', () => {
 describe('a descent of the Merkle tries', () => {
   it('finds a hundred differences among 5000 records in a handful of round trips', () => {
     const [ours, theirs] = twoReplicas(range('a', 50), range('b', 50), range('c', 5_000));
-    const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
+    const end = reconcile(ours, theirs, { start: { exchanged: unexplained(ours, theirs) } });
     expect(ours.root()).toBe(theirs.root());
     expect(end).toMatchObject({ pulled: 50, pushed: 50, strategies: ['descent'] });
     expect(end.roundTrips).toBeLessThanOrEqual(5);
@@ -277,7 +277,7 @@ describe('a descent of the Merkle tries', () => {
 
   it('finds one difference in 5000 keys in a handful of round trips', () => {
     const [ours, theirs] = twoReplicas(['one'], [], range('c', 5_000));
-    const end = reconcile(ours, theirs, { start: { settled: unexplained(ours, theirs) } });
+    const end = reconcile(ours, theirs, { start: { exchanged: unexplained(ours, theirs) } });
     expect(ours.root()).toBe(theirs.root());
     expect(end.roundTrips).toBeLessThanOrEqual(5);
     expect(end.pushed).toBe(1);
@@ -320,7 +320,7 @@ describe('a session with a lying or broken peer', () => {
     const [ours] = twoReplicas(['a'], [], []);
     const session = new Session(startOf({}), SESSION_DEFAULTS);
     session.next(ours);
-    expect(session.take(reply, ours)).toBe(reason);
+    expect(session.onReply(reply, ours)).toBe(reason);
   });
 
   it('ends when pages do not go on', () => {
@@ -336,9 +336,9 @@ describe('a session with a lying or broken peer', () => {
       records: [],
     };
     session.next(ours);
-    expect(session.take(page, ours)).toBeNull();
+    expect(session.onReply(page, ours)).toBeNull();
     session.next(ours);
-    expect(session.take(page, ours)).toBe('no_progress');
+    expect(session.onReply(page, ours)).toBe('no_progress');
   });
 
   const lies: readonly (readonly [string, SyncReply])[] = [
@@ -357,14 +357,14 @@ describe('a session with a lying or broken peer', () => {
 
   it.each(lies)('ends a descent with %s', (reason, reply) => {
     const [ours, theirs] = twoReplicas(['a'], [], []);
-    const session = new Session(startOf({ settled: unexplained(ours, theirs) }), SESSION_DEFAULTS);
+    const session = new Session(startOf({ exchanged: unexplained(ours, theirs) }), SESSION_DEFAULTS);
     session.next(ours);
-    expect(session.take(reply, ours)).toBe(reason);
+    expect(session.onReply(reply, ours)).toBe(reason);
   });
 
   it('ends a descent that never ends', () => {
     const [ours, theirs] = twoReplicas(range('a', 100), [], []);
-    const start = startOf({ settled: unexplained(ours, theirs) });
+    const start = startOf({ exchanged: unexplained(ours, theirs) });
     const session = new Session(start, { ...SESSION_DEFAULTS, roundTripsMax: 50 });
     let rounds = 0;
     for (let question = session.next(ours); question?.type === 'compare'; question = session.next(ours)) {
@@ -374,7 +374,7 @@ describe('a session with a lying or broken peer', () => {
       );
       rounds += 1;
       const reply: SyncReply = { type: 'differences', root: ROOT, answered: differences.length, differences };
-      if (session.take(reply, ours) !== null) break;
+      if (session.onReply(reply, ours) !== null) break;
     }
     expect(rounds).toBeLessThanOrEqual(50);
   });
@@ -396,7 +396,7 @@ function startOf(start: Partial<SessionStart>): SessionStart {
     lung: 'http',
     at: 0,
     roots,
-    settled: new Settled(),
+    exchanged: new Exchanged(),
     limits: NO_TRANSFER_LIMITS,
     share: WHOLE_SHARE,
     isStuck: false,
@@ -404,13 +404,13 @@ function startOf(start: Partial<SessionStart>): SessionStart {
   };
 }
 
-/** Both have settled all that their vectors say: what differs is for a descent. */
-function unexplained(ours: Replica, theirs: Replica): Settled {
-  const settled = new Settled();
-  settled.hear(theirs.vector.clone(), theirs.root());
-  settled.pulled.join(theirs.vector);
-  settled.pushed.join(ours.vector);
-  return settled;
+/** Both have exchanged all that their vectors say: what differs is for a descent. */
+function unexplained(ours: Replica, theirs: Replica): Exchanged {
+  const exchanged = new Exchanged();
+  exchanged.onVector(theirs.vector.clone(), theirs.root());
+  exchanged.pulled.join(theirs.vector);
+  exchanged.pushed.join(ours.vector);
+  return exchanged;
 }
 
 function reconcile(ours: Replica, theirs: Replica, scene: Scene = {}) {
@@ -421,7 +421,7 @@ function reconcile(ours: Replica, theirs: Replica, scene: Scene = {}) {
   let wrong: string | null = null;
   while (wrong === null && session.roundTrips < roundTripsMax) {
     const question = session.next(ours);
-    strategies.push(...session.takeSteps().map(({ strategy }) => strategy));
+    strategies.push(...session.drainSteps().map(({ strategy }) => strategy));
     if (question === null) break;
     const asked = encodeRequest(question);
     const request = decodeRequest(asked);
@@ -430,7 +430,7 @@ function reconcile(ours: Replica, theirs: Replica, scene: Scene = {}) {
     scene.between?.();
     const reply = decodeReply(answered);
     mergeAll(ours, reply);
-    wrong = session.take(reply, ours);
+    wrong = session.onReply(reply, ours);
     bytes += asked.length + answered.length;
   }
   const { roundTrips, pulled, pushed, transfers } = session;

@@ -15,7 +15,7 @@ import type { Digest, NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { Delta, type Settled, type Share } from './delta.ts';
+import { Delta, type Exchanged, type Share } from './delta.ts';
 import { Descent } from './descent.ts';
 import type { TransferLimits } from './transfer-limits.ts';
 import { ThroughputWindow } from './throughput-window.ts';
@@ -32,7 +32,7 @@ export interface SessionStart {
   readonly at: number;
   /** both roots at that moment; the peer's as it last said */
   readonly roots: { readonly local: Digest; readonly remote: Digest };
-  readonly settled: Settled;
+  readonly exchanged: Exchanged;
   readonly limits: TransferLimits;
   readonly share: Share;
   /** the last session moved nothing between the same two roots */
@@ -51,7 +51,7 @@ interface Step {
   readonly reason: string;
 }
 
-/** One run of anti-entropy. Send what `next` returns, and pass the reply to `take`. */
+/** One run of anti-entropy. Send what `next` returns, and pass the reply to `onReply`. */
 export class Session {
   readonly start: SessionStart;
   readonly transfers: Transfers;
@@ -83,7 +83,7 @@ export class Session {
   constructor(start: SessionStart, options: SessionOptions) {
     this.start = start;
     this.#options = options;
-    this.#delta = new Delta(options, start.settled, start.limits, start.share);
+    this.#delta = new Delta(options, start.exchanged, start.limits, start.share);
     this.transfers = new Transfers(options, start.limits);
     this.throughput = new ThroughputWindow(start.share.vector);
   }
@@ -138,14 +138,14 @@ export class Session {
   }
 
   /** A record was refused here. It may have replaced one that the peer no longer lists, so nothing is dropped. */
-  noteGap(): void {
+  markGap(): void {
     this.transfers.hasGaps = true;
     this.transfers.hasRefused = true;
     this.#delta.hasGaps = true;
   }
 
   /** Records that this session leaves out are wanted again, so they must not count as pulled when it ends. */
-  noteWantedAgain(): void {
+  markWantedAgain(): void {
     this.#delta.hasGaps = true;
   }
 
@@ -157,14 +157,14 @@ export class Session {
     else this.learnt.length = 0;
   }
 
-  /** This many records of a page were merged before `take` gets the rest. */
-  noteArrived(count: number): void {
+  /** This many records of a page were merged before `onReply` gets the rest. */
+  countArrived(count: number): void {
     this.#arrived += count;
-    this.#delta.noteArrived(count);
+    this.#delta.countArrived(count);
   }
 
   /** Strategies taken since the last call. */
-  takeSteps(): readonly Step[] {
+  drainSteps(): readonly Step[] {
     return this.#steps.splice(0);
   }
 
@@ -204,21 +204,21 @@ export class Session {
    * Takes the reply to the last question. Records in it must have been merged by the caller.
    * @returns why the session must end, or null to go on with `next`
    */
-  take(reply: SyncReply, replica: Replica): string | null {
+  onReply(reply: SyncReply, replica: Replica): string | null {
     if (this.#asked === 0) return 'unasked_reply';
     this.#asked -= 1;
     this.roundTrips += 1;
     if (reply.type === 'refused') return `refused_${reply.reason}`;
     this.peerRoot = reply.root;
-    if (this.transfers.isAsking) return this.transfers.take(reply);
-    if (this.#descent !== null) return this.#descent.take(reply, replica);
+    if (this.transfers.isAsking) return this.transfers.onReply(reply);
+    if (this.#descent !== null) return this.#descent.onReply(reply, replica);
     if (reply.type === 'missing' && this.#step.strategy === 'delta') {
       const came = reply.records.length + this.#arrived;
       const lacking = came + reply.left;
       const own = replica.recordCount() - came;
-      if (lacking > Math.max(this.#options.snapshotMin, own)) this.#take('snapshot', 'far_behind');
+      if (lacking > Math.max(this.#options.snapshotMin, own)) this.#choose('snapshot', 'far_behind');
     }
-    return this.#delta.take(reply);
+    return this.#delta.onReply(reply);
   }
 
   #nextRequest(replica: Replica): SyncRequest | null {
@@ -228,7 +228,7 @@ export class Session {
       if (question !== null) return question;
       if (this.start.isMassCollecting?.() === true) return null;
       // If the peer states no vector, a delta pushes nothing, and does not show what the peer has (stability.ts).
-      const isFull = this.start.full !== undefined || this.start.settled.seen === null;
+      const isFull = this.start.full !== undefined || this.start.exchanged.seen === null;
       if (this.#delta.isExhausted(replica)) this.#descend('vectors_do_not_explain');
       else if (isFull && !this.hasLeft(replica)) this.#descend('full_comparison');
       // Records moved and the roots still differ: most likely both sides wrote meanwhile.
@@ -242,20 +242,20 @@ export class Session {
 
   #begin(replica: Replica): void {
     this.#serial = replica.lastSerial;
-    if (this.#delta.isSettled(replica) && this.start.isMassCollecting?.() !== true)
+    if (this.#delta.isComplete(replica) && this.start.isMassCollecting?.() !== true)
       this.#descend('vectors_settled');
     else if (this.#delta.isTooLong(replica)) this.#descend('vector_too_long');
     else if (this.start.full === 'at_once') this.#descend('full_comparison');
-    else this.#take('delta', 'roots_unlike');
+    else this.#choose('delta', 'roots_unlike');
   }
 
   #descend(reason: string): void {
-    this.#take('descent', reason);
+    this.#choose('descent', reason);
     const fitting = Math.ceil(this.start.limits.pull / SUBTREE_BYTES);
     this.#descent = new Descent(this.transfers, Math.min(this.#options.subtreesMax, fitting));
   }
 
-  #take(strategy: SyncStrategy, reason: string): void {
+  #choose(strategy: SyncStrategy, reason: string): void {
     this.#step = { strategy, reason };
     this.#steps.push(this.#step);
   }

@@ -2,7 +2,7 @@ import { testId } from '../../../test/support/record-ids.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import type { Digest } from '../ids.ts';
 import { VersionVector } from '../state/version-vector.ts';
-import { Settled } from './delta.ts';
+import { Exchanged } from './delta.ts';
 import { Stability } from './stability.ts';
 
 it('waits until the member has our records, and then until we have its concurrent ones', () => {
@@ -28,7 +28,7 @@ it.each([
 ])('counts full comparisons: %s', (_what, misses, serials) => {
   const stability = new Stability();
   const after = misses.map((missed, at) => {
-    stability.noteComparison(
+    stability.onComparison(
       missed && { serial: at + 1, missed: new Set(missed.map((n) => testId('missed', n))) },
     );
     return stability.serial;
@@ -39,10 +39,10 @@ it.each([
 /** @returns a function that takes both vectors, and returns the stable serial */
 function listener(): (vector: VersionVector, theirs: VersionVector | null) => number {
   const stability = new Stability();
-  const settled = new Settled();
+  const exchanged = new Exchanged();
   return (vector, theirs) => {
-    settled.hear(theirs, '0'.repeat(64) as Digest);
-    stability.hearUnlike({ lastSerial: vector.count, vector, *liveDots() {} }, settled, 0);
+    exchanged.onVector(theirs, '0'.repeat(64) as Digest);
+    stability.onDifferentRoots({ lastSerial: vector.count, vector, *liveDots() {} }, exchanged, 0);
     return stability.serial;
   };
 }

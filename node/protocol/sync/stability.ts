@@ -13,7 +13,7 @@
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
-import type { Settled } from './delta.ts';
+import type { Exchanged } from './delta.ts';
 import { STABILITY_OVERDUE_MS } from './options.ts';
 
 interface Mark {
@@ -46,18 +46,18 @@ export class Stability {
     return this.#serial;
   }
 
-  /** Whether heartbeats are not enough: only a session settles holes, or brings a long vector. */
+  /** Whether heartbeats are not enough: only a session covers holes, or brings a long vector. */
   isOverdue(now: number): boolean {
     return this.#mark !== null && now - this.#mark.since >= STABILITY_OVERDUE_MS;
   }
 
   /** A session with the member has ended, so the wait begins again. */
-  noteSession(now: number): void {
+  onSessionEnd(now: number): void {
     if (this.#mark !== null) this.#mark.since = now;
   }
 
   /** @param comparison null: it left something out */
-  noteComparison(comparison: Comparison | null): void {
+  onComparison(comparison: Comparison | null): void {
     const last = this.#compared;
     const follows =
       last !== null && comparison !== null && ![...last.missed].some((id) => comparison.missed.has(id));
@@ -66,27 +66,27 @@ export class Stability {
   }
 
   /** The member has our root. */
-  hearEqual(lastSerial: number): void {
+  onEqualRoots(lastSerial: number): void {
     this.#serial = lastSerial;
     this.#compared = null;
     this.#mark = null;
   }
 
   /** The member has another root. */
-  hearUnlike(
+  onDifferentRoots(
     replica: Pick<Replica, 'lastSerial' | 'vector' | 'liveDots'>,
-    settled: Settled,
+    exchanged: Exchanged,
     now: number,
   ): void {
     const { lastSerial, vector } = replica;
     const mark = (this.#mark ??= { serial: lastSerial, own: vector.clone(), theirs: null, since: now });
-    if (settled.seen === null || settled.lackingThere(mark.own).count > 0) return;
+    if (exchanged.seen === null || exchanged.lackingThere(mark.own).count > 0) return;
     // `pushed` may date from before a restore, so it only counts for records that were replaced.
-    const [lacked] = replica.liveDots(mark.own.without(settled.seen), null);
+    const [lacked] = replica.liveDots(mark.own.without(exchanged.seen), null);
     if (lacked !== undefined) return;
     // A member that crashed or was restored may have lost records, and those never arrive.
-    if (mark.theirs?.isWithin(settled.seen) !== true) mark.theirs = settled.seen.clone();
-    if (settled.outstanding(mark.theirs, vector).size > 0) return;
+    if (mark.theirs?.isWithin(exchanged.seen) !== true) mark.theirs = exchanged.seen.clone();
+    if (exchanged.outstanding(mark.theirs, vector).size > 0) return;
     this.#serial = Math.max(this.#serial, mark.serial);
     this.#mark = null;
   }

@@ -11,7 +11,7 @@ import { testCommits, testIdentity, testRecord } from '../../../test/support/rec
 import { VersionVector } from '../state/version-vector.ts';
 import { answer } from './answer.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest } from './codec.ts';
-import { Settled, WHOLE_SHARE } from './delta.ts';
+import { Exchanged, WHOLE_SHARE } from './delta.ts';
 import { NO_TRANSFER_LIMITS } from './transfer-limits.ts';
 import { ANSWER_DEFAULTS, SESSION_DEFAULTS } from './options.ts';
 import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
@@ -71,11 +71,11 @@ describe('transcripts of anti-entropy', () => {
 
 function transcript(name: string, { isExplained }: { readonly isExplained: boolean }): Transcript {
   const [asker, answerer] = [replica(4, onlyAsker), replica(5, onlyAnswerer)];
-  const settled = new Settled();
+  const exchanged = new Exchanged();
   if (!isExplained) {
-    settled.hear(answerer.vector.clone(), answerer.root());
-    settled.pulled.join(answerer.vector);
-    settled.pushed.join(asker.vector);
+    exchanged.onVector(answerer.vector.clone(), answerer.root());
+    exchanged.pulled.join(answerer.vector);
+    exchanged.pushed.join(asker.vector);
   }
   const roots = { local: asker.root(), remote: answerer.root() };
   const session = new Session(
@@ -84,7 +84,7 @@ function transcript(name: string, { isExplained }: { readonly isExplained: boole
       lung: 'http',
       at: 0,
       roots,
-      settled,
+      exchanged,
       limits: NO_TRANSFER_LIMITS,
       share: WHOLE_SHARE,
       isStuck: false,
@@ -103,7 +103,7 @@ function transcript(name: string, { isExplained }: { readonly isExplained: boole
     );
     mergeAll(asker, reply);
     messages.push([question.type, hexOf(encodeRequest(question))], [reply.type, hexOf(encodeReply(reply))]);
-    expect(session.take(reply, asker)).toBeNull();
+    expect(session.onReply(reply, asker)).toBeNull();
   }
   expect(asker.root()).toBe(answerer.root());
   return {

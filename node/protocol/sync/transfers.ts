@@ -10,7 +10,7 @@ import { ListBytes } from '../record-list.ts';
 import { isWhole } from '../state/memory/bodies.ts';
 import type { Replica } from '../state/replica.ts';
 import { RECORD_LIMITS, type SignedRecord } from '../state/record.ts';
-import { takeRecords } from './answer.ts';
+import { fitRecords } from './answer.ts';
 import { NO_TRANSFER_LIMITS, type TransferLimits } from './transfer-limits.ts';
 import { SHARED_LINE_MIN, type TransferOptions } from './options.ts';
 import type { SyncReply, SyncRequest } from './messages.ts';
@@ -78,7 +78,7 @@ export class Transfers {
     const wantMax = Math.min(this.#options.wantMax, this.#fitting());
     const want = this.#want.slice(0, wantMax);
     const bytesMax = Math.min(this.#options.pushBytesMax, this.#limits.push, this.#first.push);
-    const { taken: records, answered: push } = takeRecords(this.#toPush(replica), bytesMax);
+    const { taken: records, answered: push } = fitRecords(this.#toPush(replica), bytesMax);
     if (this.hasGaps && records.length === 0 && push === this.#push.length) this.#push = [];
     if (this.#isEmpty) return null;
     this.#asking = { want: want.length, push, records };
@@ -86,7 +86,7 @@ export class Transfers {
   }
 
   /** @returns what is wrong with the reply; null when nothing is */
-  take(reply: SyncReply): string | null {
+  onReply(reply: SyncReply): string | null {
     const asking = this.#asking;
     this.#asking = null;
     if (asking === null || reply.type !== 'transferred') return 'wrong_reply_type';
@@ -103,7 +103,7 @@ export class Transfers {
     if (reply.refused > 0) this.hasGaps = true;
     // The reply does not say which records were refused.
     const values = asking.records.filter(needsSpace);
-    if (reply.refused >= values.length) this.#rejections.note(values);
+    if (reply.refused >= values.length) this.#rejections.record(values);
     for (const position of covered) {
       const record = asking.records[position];
       if (record === undefined) return 'wrong_covered_position';

@@ -71,7 +71,7 @@ export class Expiries {
     const othersMs = step.now - (this.#ableSince ?? 0) < waitMs ? -Infinity : nowMs - waitMs;
     const tombstones: SignedRecord[] = [];
     for (let left = EXPIRED_MAX; left > 0; left--) {
-      const due = own.takeDue(nowMs) ?? others.takeAnyDue(othersMs, rng);
+      const due = own.popDue(nowMs) ?? others.popAnyDue(othersMs, rng);
       if (due === null) break;
       const tombstone = replica.expire(due, step.wallMs);
       if (tombstone !== null) tombstones.push(tombstone);

@@ -108,11 +108,11 @@ export const REFUSED_RETRY_MS = 60_000;
 // ── sibling-limiter.ts ───────────────────────────────────────────────────────────────────────────────────────────────
 
 /** Longest wait, ms. Default 500: gossip takes some 20. Raising it makes a crowded key refuse siblings for longer. */
-export const SETTLE_WAIT_MAX_MS = 500;
+export const RESOLVE_WAIT_MAX_MS = 500;
 /** The most crowded keys tracked at once. Others are noted when their next sibling comes. */
 export const CROWDED_KEYS_MAX = 10_000;
-/** Settled in one tick: about 10 ms. */
-export const SETTLED_MAX = 100;
+/** Resolved in one tick: about 10 ms. */
+export const RESOLVED_MAX = 100;
 
 // ── repair.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 

@@ -60,7 +60,7 @@ export class OwnClock {
   }
 
   /** A peer reported its clock. */
-  hear(id: NodeId, wallMs: number): void {
+  onReport(id: NodeId, wallMs: number): void {
     const { now } = this.#modules.step;
     this.#detectJump();
     this.#peers.set(id, { leadMs: wallMs - now, at: now });

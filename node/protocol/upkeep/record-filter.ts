@@ -10,7 +10,7 @@ import type { SiblingLimiter } from './sibling-limiter.ts';
 import { AUTHORS_MAX, REFUSED_RETRY_MS } from './options.ts';
 import type { Refusals } from './refusals.ts';
 
-export interface Admitted {
+export interface Merged {
   /** records that have just become live here */
   readonly fresh: readonly SignedRecord[];
   /** how many were refused for now */
@@ -51,7 +51,7 @@ export class RecordFilter {
     this.#refusals = refusals;
   }
 
-  admit(records: readonly VerifiedRecord[], from: NodeId, lung: LungName): Admitted {
+  merge(records: readonly VerifiedRecord[], from: NodeId, lung: LungName): Merged {
     const fresh: SignedRecord[] = [];
     const covered: number[] = [];
     let refused = 0;
@@ -59,7 +59,7 @@ export class RecordFilter {
     for (const [position, record] of records.entries()) {
       if (!isInPlace(record)) {
         refused += 1;
-        if (this.#refusals.noteOutOfPlace(record)) this.#tell(from, lung, 'reserved_key');
+        if (this.#refusals.addOutOfPlace(record)) this.#report(from, lung, 'reserved_key');
         continue;
       }
       const outcome = this.#isOneTooMany(record.dot.author)
@@ -68,20 +68,20 @@ export class RecordFilter {
       switch (outcome) {
         case 'fresh':
           fresh.push(record);
-          this.#noteSiblings(record.key);
+          this.#trackSiblings(record.key);
           break;
         case 'ahead':
           refused += 1;
-          if (this.#refusals.note(record)) this.#tell(from, lung, 'stamp_too_far_ahead');
+          if (this.#refusals.add(record)) this.#report(from, lung, 'stamp_too_far_ahead');
           break;
         case 'full':
         case 'crowded':
           refused += 1;
           // The key may have been crowded since before the start.
           if (outcome === 'crowded')
-            this.siblingLimiter.note(record.key, this.#replica.live(record.key, 'stub').length);
-          if (this.#refusals.noteNoSpace(record))
-            this.#tell(from, lung, outcome === 'full' ? 'state_full' : 'too_many_siblings');
+            this.siblingLimiter.track(record.key, this.#replica.live(record.key, 'stub').length);
+          if (this.#refusals.addNoSpace(record))
+            this.#report(from, lung, outcome === 'full' ? 'state_full' : 'too_many_siblings');
           break;
         case 'covered':
           covered.push(position);
@@ -90,22 +90,22 @@ export class RecordFilter {
           break;
       }
     }
-    const revived = this.#replica.evidence.takeRevived();
+    const revived = this.#replica.evidence.drainRevived();
     if (revived.length > 0) this.#modules.lacksTombstone(from);
     fresh.push(...revived);
     return { fresh, refused, covered };
   }
 
   /** @returns whether records that were refused may be taken now */
-  mayTakeMore(): boolean {
+  mayAcceptMore(): boolean {
     const hasSpaceAgain = this.#refusals.lacksSpace && this.#replica.quotas.hasHeadroom();
     if (hasSpaceAgain) this.#refusals.forgetNoSpace();
-    const untilMs = this.#takeRetry() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
+    const untilMs = this.#tryRetry() ? Number.MAX_SAFE_INTEGER : this.#step.wallMs;
     return this.#refusals.expire(untilMs) || hasSpaceAgain;
   }
 
   /** A refusal holds back the collection of tombstones. Only a new request shows whether its record still exists. */
-  #takeRetry(): boolean {
+  #tryRetry(): boolean {
     const { now } = this.#step;
     const isBlocked = this.#replica.tombstoneCount > 0 && this.#refusals.dots.size > 0;
     const since = this.#blockedSince ?? now;
@@ -115,8 +115,8 @@ export class RecordFilter {
   }
 
   /** Emits what was found in this step: authors that signed a sequence twice, and crowded keys. */
-  tell(): void {
-    for (const incident of this.#replica.takeIncidents()) this.#step.emit(incident);
+  emitIncidents(): void {
+    for (const incident of this.#replica.drainIncidents()) this.#step.emit(incident);
   }
 
   /** An author is remembered forever, so the number of authors that this node never met is limited. */
@@ -126,16 +126,16 @@ export class RecordFilter {
   }
 
   /** A conflict is reported up to four records, and then each time their number doubles. */
-  #noteSiblings(key: string): void {
+  #trackSiblings(key: string): void {
     const live = this.#replica.live(key, 'stub');
     if (live.length < 2) return;
     const count = contenders(live).length;
     if (count >= 2 && (count <= 4 || Number.isInteger(Math.log2(count))))
       this.#step.emit({ type: 'conflict', key, siblings: count - 1 });
-    this.siblingLimiter.note(key, live.length);
+    this.siblingLimiter.track(key, live.length);
   }
 
-  #tell(peer: NodeId, lung: LungName, reason: string): void {
+  #report(peer: NodeId, lung: LungName, reason: string): void {
     this.#step.emit({ type: 'refused', peer, lung, what: 'record', reason });
   }
 }

@@ -11,16 +11,16 @@ describe('forgetting a refused record', () => {
     ['there is room again', (refusals) => refusals.forgetNoSpace()],
   ])('does not add the dots of all others anew when %s', (_, forget) => {
     const refusals = new Refusals(0);
-    for (let n = 1; n <= 1_000; n += 1) refusals.note(recordOf(2 * n, n));
-    refusals.noteNoSpace(recordOf(5_000, 0));
+    for (let n = 1; n <= 1_000; n += 1) refusals.add(recordOf(2 * n, n));
+    refusals.addNoSpace(recordOf(5_000, 0));
     expect(dotsAddedBy(() => forget(refusals))).toBeLessThan(10);
     expect(refusals.dots.count).toBe(1_000);
   });
 
   it('keeps a dot that another refused record has too', () => {
     const refusals = new Refusals(0);
-    refusals.note(recordOf(1, 10));
-    refusals.note(recordOf(1, 20));
+    refusals.add(recordOf(1, 10));
+    refusals.add(recordOf(1, 20));
     expect(refusals.expire(10)).toBe(true);
     expect(refusals.dots.count).toBe(1);
     expect(refusals.expire(19)).toBe(false);
@@ -30,8 +30,8 @@ describe('forgetting a refused record', () => {
 
   it('keeps a dot until there is room if its record was also crowded out', () => {
     const refusals = new Refusals(0);
-    refusals.note(recordOf(1, 10));
-    refusals.noteNoSpace(recordOf(1, 10));
+    refusals.add(recordOf(1, 10));
+    refusals.addNoSpace(recordOf(1, 10));
     refusals.expire(10);
     expect(refusals.dots.count).toBe(1);
     refusals.forgetNoSpace();

@@ -41,17 +41,17 @@ export class Refusals {
   }
 
   /** Notes a record whose stamp is too far ahead. @returns whether it is new */
-  note(record: SignedRecord): boolean {
-    return this.#note(record, record.stamp.wallMs - this.#aheadMaxMs);
+  add(record: SignedRecord): boolean {
+    return this.#record(record, record.stamp.wallMs - this.#aheadMaxMs);
   }
 
   /** Notes a record whose author may never write its key. @returns whether it is new */
-  noteOutOfPlace(record: SignedRecord): boolean {
-    return this.#note(record, Number.MAX_SAFE_INTEGER);
+  addOutOfPlace(record: SignedRecord): boolean {
+    return this.#record(record, Number.MAX_SAFE_INTEGER);
   }
 
   /** Notes a record that there is no room for. @returns whether it is new */
-  noteNoSpace(record: SignedRecord): boolean {
+  addNoSpace(record: SignedRecord): boolean {
     this.#cleared.clear();
     const isNew = !this.#noSpace.has(record.dot);
     const { authorCount, size } = this.#noSpace;
@@ -60,7 +60,7 @@ export class Refusals {
       this.#noSpace.add(record.dot);
       this.#dots.add(record.dot);
     }
-    this.#note(record, Infinity);
+    this.#record(record, Infinity);
     return isNew;
   }
 
@@ -70,7 +70,7 @@ export class Refusals {
   }
 
   /** A full comparison found no refused record at this member. That holds until the next one is refused. */
-  noteCleared(id: NodeId): void {
+  markCleared(id: NodeId): void {
     if (this.lacksSpace) this.#cleared.add(id);
   }
 
@@ -86,7 +86,7 @@ export class Refusals {
     this.#forget((from) => from === Infinity, freed);
   }
 
-  #note({ id, dot }: SignedRecord, from: number): boolean {
+  #record({ id, dot }: SignedRecord, from: number): boolean {
     if (this.#refused.has(id)) return false;
     if (this.#refused.size >= REFUSED_MAX) return true;
     this.#refused.set(id, { record: { dot }, from });

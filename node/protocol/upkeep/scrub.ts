@@ -10,7 +10,7 @@ import { SCRUB_KEY_BYTES, SCRUB_VALUE_BYTES_MIN, type UpkeepOptions } from './op
 export interface ScrubModules {
   readonly step: Step;
   readonly records: Replica['large'];
-  readonly bodies: Pick<Bodies, 'check' | 'lostCount' | 'takeFound'>;
+  readonly bodies: Pick<Bodies, 'check' | 'lostCount' | 'drainFound'>;
 }
 
 type ScrubOptions = Pick<UpkeepOptions, 'scrubBytesPerSecond' | 'scrubTickBytesMax' | 'scrubPauseMs'>;
@@ -36,7 +36,7 @@ export class Scrub {
   advance(): void {
     const { step, records, bodies } = this.#modules;
     if (records.hasLarge) this.#read();
-    const values = bodies.takeFound();
+    const values = bodies.drainFound();
     if (values > 0) step.emit({ type: 'damaged', values, unrepaired: bodies.lostCount });
   }
 

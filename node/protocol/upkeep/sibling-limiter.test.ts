@@ -40,12 +40,12 @@ function nodeOf(n: number, random: number, mayWrite = true) {
           testRecord({ author: testIdentity(9), value: `${stamp.counter}`, sequence, stamp }),
           1_000,
         );
-        siblingLimiter.note('key', replica.live('key').length);
+        siblingLimiter.track('key', replica.live('key').length);
       }
     },
     settleAt: (monotonicMs: number) => {
       step.begin({ wallMs: 1_000, monotonicMs });
-      return siblingLimiter.settle();
+      return siblingLimiter.resolveDue();
     },
   };
 }

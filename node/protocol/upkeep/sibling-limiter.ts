@@ -10,11 +10,11 @@ import { SIBLINGS_MAX } from '../state/merge.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Step } from '../step.ts';
-import { SETTLE_WAIT_MAX_MS, CROWDED_KEYS_MAX, SETTLED_MAX } from './options.ts';
+import { RESOLVE_WAIT_MAX_MS, CROWDED_KEYS_MAX, RESOLVED_MAX } from './options.ts';
 
 export interface SiblingLimiterModules {
   readonly step: Step;
-  readonly replica: Pick<Replica, 'settle'>;
+  readonly replica: Pick<Replica, 'resolveConflict'>;
   readonly rng: () => number;
   /** this node takes writes */
   readonly mayWrite: () => boolean;
@@ -23,7 +23,7 @@ export interface SiblingLimiterModules {
 /** Rewrites the winner of keys with too many siblings, after a random delay. */
 export class SiblingLimiter {
   readonly #modules: SiblingLimiterModules;
-  /** when each crowded key is settled, ms monotonic */
+  /** when each crowded key is resolved, ms monotonic */
   readonly #dueAt = new Map<string, number>();
 
   constructor(modules: SiblingLimiterModules) {
@@ -31,24 +31,24 @@ export class SiblingLimiter {
   }
 
   /** @param live records of this key */
-  note(key: string, live: number): void {
+  track(key: string, live: number): void {
     if (live <= SIBLINGS_MAX || this.#dueAt.has(key) || this.#dueAt.size >= CROWDED_KEYS_MAX) return;
     const { step, rng } = this.#modules;
-    this.#dueAt.set(key, step.now + rng() * SETTLE_WAIT_MAX_MS);
+    this.#dueAt.set(key, step.now + rng() * RESOLVE_WAIT_MAX_MS);
   }
 
   /** @returns own records, to be spread as writes */
-  settle(): readonly SignedRecord[] {
+  resolveDue(): readonly SignedRecord[] {
     const { step, replica, mayWrite } = this.#modules;
-    const settled: SignedRecord[] = [];
-    if (this.#dueAt.size === 0 || !mayWrite()) return settled;
+    const resolved: SignedRecord[] = [];
+    if (this.#dueAt.size === 0 || !mayWrite()) return resolved;
     for (const [key, dueAt] of this.#dueAt) {
-      if (settled.length >= SETTLED_MAX) break;
+      if (resolved.length >= RESOLVED_MAX) break;
       if (step.now < dueAt) continue;
       this.#dueAt.delete(key);
-      const record = replica.settle(key, step.wallMs);
-      if (record !== null) settled.push(record);
+      const record = replica.resolveConflict(key, step.wallMs);
+      if (record !== null) resolved.push(record);
     }
-    return settled;
+    return resolved;
   }
 }

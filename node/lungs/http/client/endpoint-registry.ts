@@ -202,7 +202,7 @@ export class EndpointRegistry {
   }
 
   /** Probes this member, or another process with our own identity, so that it gets news before the next poll. */
-  tellSoon(peer: NodeId): void {
+  notifySoon(peer: NodeId): void {
     setImmediate(() => {
       for (const endpoint of this.#endpoints.values()) {
         if (peer === this.#modules.self ? !endpoint.isTwin : endpoint.peer !== peer) continue;

@@ -231,10 +231,10 @@ export class MemberClient {
         signal: call.controller.signal,
       });
     } catch (error) {
-      this.#bytes.take(socketIn(error), call.kind);
+      this.#bytes.count(socketIn(error), call.kind);
       return failureOf(error, call.heldMs > 0 ? clock.monotonicMs() - startedAt : 0);
     }
-    this.#bytes.take(socketIn(response), call.kind);
+    this.#bytes.count(socketIn(response), call.kind);
     return replyIn(response, clock.monotonicMs() - startedAt);
   }
 
@@ -250,7 +250,7 @@ export class MemberClient {
       flags: flagsIn(records),
       wallMs: numberIn(header(WALL_HEADER)),
       body,
-      isTwin: duplicateIds?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER)) ?? false,
+      isTwin: duplicateIds?.onHeaders(member, header(HOLDER_HEADER), header(TWINS_HEADER)) ?? false,
       rttMs,
     };
   }

@@ -49,7 +49,7 @@ export function encryptMessage(key: CipherKey, number: number, { head, body }: M
 export function decryptMessage(key: CipherKey, number: number, encrypted: Uint8Array): Message | null {
   const decrypter = new MessageDecrypter(key, number);
   for (let from = 0; from < encrypted.length; from += PART_BYTES) {
-    if (!decrypter.take(encrypted.subarray(from, from + PART_BYTES))) return null;
+    if (!decrypter.feed(encrypted.subarray(from, from + PART_BYTES))) return null;
   }
   const { head, body } = decrypter;
   return head === undefined || body === null ? null : { head, body };
@@ -87,7 +87,7 @@ export class MessageDecrypter {
   }
 
   /** @returns false when this is not the next part. The message cannot be decrypted then. */
-  take(part: Uint8Array): boolean {
+  feed(part: Uint8Array): boolean {
     if (this.#parts > 0 && this.#missing === 0) return false;
     // mutation point: decrypt-part
     const plain = decryptPart(this.#key, nonceOf(this.#number, this.#parts), part);

@@ -37,7 +37,7 @@ export class ServerSession {
   }
 
   /** @returns false when the number was seen before, or is far behind the others */
-  admits(number: number): boolean {
+  acceptNumber(number: number): boolean {
     const at = number % WINDOW;
     if (number < (this.#seen[at] ?? 0)) return false;
     this.#seen[at] = number + 1;
@@ -87,14 +87,14 @@ export class ServerSessions {
   find(id: Uint8Array, message3: Uint8Array | null): ServerSession | null {
     this.#sweep();
     const text = textOf(id);
-    const session = this.#sessions.get(text) ?? (message3 && this.#admit(text, message3));
+    const session = this.#sessions.get(text) ?? (message3 && this.#establish(text, message3));
     this.#sessions.delete(text);
     if (session === null || !this.#psks().some((psk) => isSame(psk, session.psk))) return null;
     this.#sessions.set(text, session);
     return session;
   }
 
-  #admit(id: string, message3: Uint8Array): ServerSession | null {
+  #establish(id: string, message3: Uint8Array): ServerSession | null {
     const responder = this.#pending.get(id);
     const keys = responder?.finish(message3) ?? null;
     if (responder === undefined || keys === null) return null;

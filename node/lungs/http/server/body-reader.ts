@@ -11,7 +11,7 @@ export class BodyReader {
   }
 
   /** @returns `size` bytes; fewer at the end of the request, or when the client has disconnected */
-  async take(size: number): Promise<Uint8Array> {
+  async read(size: number): Promise<Uint8Array> {
     const chunks = [this.#rest];
     let length = this.#rest.length;
     while (length < size) {

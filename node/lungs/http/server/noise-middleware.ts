@@ -72,10 +72,10 @@ export function noiseMiddleware(modules: MemberModules): RequestHandler {
     if (!isSync(request)) return next();
     const { socket } = request;
     const reader = new BodyReader(request);
-    const [kind = 0] = await reader.take(1);
+    const [kind = 0] = await reader.read(1);
     if (kind === KIND.handshake) {
-      response.once('close', () => bytes?.take(socket, 'probe'));
-      return handshake(response, await reader.take(MESSAGE_1_BYTES + 1));
+      response.once('close', () => bytes?.count(socket, 'probe'));
+      return handshake(response, await reader.read(MESSAGE_1_BYTES + 1));
     }
     const decrypted = await decrypt(reader, kind);
     if (typeof decrypted === 'string') {
@@ -86,13 +86,13 @@ export function noiseMiddleware(modules: MemberModules): RequestHandler {
     const member = session.keys.peer;
     encryptResponse(response, modules, { session, number, isOfState: inner.target.startsWith(STATE_PATH) });
     rewrite(request, inner);
-    response.once('close', () => bytes?.take(socket, trafficOf(inner)));
+    response.once('close', () => bytes?.count(socket, trafficOf(inner)));
     // The unread body of a refused exchange would block the next request on this connection.
     response.once('finish', () => void reader.skip(REQUEST_BYTES_MAX));
     if (refusesOutsider(member, response)) return;
     setAsker(response, { member, readBody: (limitMs) => bodyOf(reader, decrypter, limitMs) });
     const header = (name: string): string => inner.headers[name] ?? '';
-    duplicateIds?.hear(member, header(HOLDER_HEADER), header(TWINS_HEADER));
+    duplicateIds?.onHeaders(member, header(HOLDER_HEADER), header(TWINS_HEADER));
     if (member !== self) {
       const wallMs = numberIn(header(WALL_HEADER));
       sink({ type: 'heard', peer: member, rttMs: null, beacon: null, ...(wallMs !== null && { wallMs }) });
@@ -114,9 +114,9 @@ export function noiseMiddleware(modules: MemberModules): RequestHandler {
 
   async function decrypt(reader: BodyReader, kind: number): Promise<Decrypted | Refusal> {
     if (kind !== KIND.first && kind !== KIND.request) return 'not-a-member';
-    const id = await reader.take(ID_BYTES);
-    const numberBytes = Buffer.from(await reader.take(NUMBER_BYTES));
-    const message3 = kind === KIND.first ? await reader.take(MESSAGE_3_BYTES) : null;
+    const id = await reader.read(ID_BYTES);
+    const numberBytes = Buffer.from(await reader.read(NUMBER_BYTES));
+    const message3 = kind === KIND.first ? await reader.read(MESSAGE_3_BYTES) : null;
     const session = numberBytes.length === NUMBER_BYTES ? sessions.find(id, message3) : null;
     if (session === null) return 'unknown-session';
     const number = numberBytes.readUInt32BE();
@@ -126,9 +126,9 @@ export function noiseMiddleware(modules: MemberModules): RequestHandler {
       return refusal;
     };
     // An eavesdropper knows the session id, so this request may not be from the member.
-    if (!decrypter.take(await reader.take(PART_BYTES)))
+    if (!decrypter.feed(await reader.read(PART_BYTES)))
       return refused('a request that its member did not encrypt', 'unknown-session', null);
-    if (!session.admits(number)) return refused('a replayed request', 'replayed');
+    if (!session.acceptNumber(number)) return refused('a replayed request', 'replayed');
     const inner = innerOf(decrypter.head);
     return inner === null
       ? refused('a request that members do not send', 'not-understood')
@@ -145,9 +145,9 @@ export function noiseMiddleware(modules: MemberModules): RequestHandler {
     const cancel = clock.after(limitMs, () => resolve(null));
     try {
       while (decrypter.body === null) {
-        const part = await Promise.race([reader.take(PART_BYTES), tooLate]);
+        const part = await Promise.race([reader.read(PART_BYTES), tooLate]);
         if (part === null || part.length === 0) return 'request-timeout';
-        if (!decrypter.take(part)) return 'other-body';
+        if (!decrypter.feed(part)) return 'other-body';
       }
       return decrypter.body;
     } finally {

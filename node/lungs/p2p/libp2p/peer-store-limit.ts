@@ -10,7 +10,7 @@ import type { PeerId, Stack } from './types.ts';
 export function forgetPastPeers(stack: Stack, peersMax: number): void {
   /** oldest first */
   const peers = new Map<string, PeerId>();
-  const note = (newest: PeerId): void => {
+  const track = (newest: PeerId): void => {
     peers.delete(newest.toString());
     peers.set(newest.toString(), newest);
     for (const [name, peer] of peers) {
@@ -21,6 +21,6 @@ export function forgetPastPeers(stack: Stack, peersMax: number): void {
       stack.peerStore.delete(peer).catch(() => undefined);
     }
   };
-  stack.addEventListener('peer:update', ({ detail }) => note(detail.peer.id));
-  stack.addEventListener('peer:disconnect', ({ detail }) => note(detail));
+  stack.addEventListener('peer:update', ({ detail }) => track(detail.peer.id));
+  stack.addEventListener('peer:disconnect', ({ detail }) => track(detail));
 }

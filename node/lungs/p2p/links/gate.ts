@@ -46,7 +46,7 @@ export interface GateOptions {
 
 type Direction = 'inbound' | 'outbound';
 
-interface Admitted {
+interface Accepted {
   readonly raw: RawConnection;
   readonly direction: Direction;
   readonly sinceMs: number;
@@ -56,7 +56,7 @@ interface Admitted {
 export class Gate {
   readonly #modules: GateModules;
   readonly #options: GateOptions;
-  readonly #admitted = new Map<NodeId, Admitted>();
+  readonly #accepted = new Map<NodeId, Accepted>();
   /** monotonic ms when each inbound connection was accepted */
   readonly #acceptedMs = new WeakMap<RawConnection, number>();
 
@@ -88,7 +88,7 @@ export class Gate {
       this.#modules.onHandshakeFailure(raw.remoteAddr.toString(), 'not_admitted');
       return true;
     }
-    const current = this.#admitted.get(peer);
+    const current = this.#accepted.get(peer);
     if (current !== undefined && current.raw.status === 'open') {
       if (!this.#replaces(peer, current, direction, raw)) {
         if (direction === 'outbound') this.#modules.onOccupied(raw.remoteAddr.toString(), peer);
@@ -96,15 +96,15 @@ export class Gate {
       }
       current.raw.abort(new Error('replaced by a newer connection of the same peer'));
     }
-    const taken: Admitted = { raw, direction, sinceMs: this.#modules.clock.monotonicMs() };
-    this.#admitted.set(peer, taken);
+    const taken: Accepted = { raw, direction, sinceMs: this.#modules.clock.monotonicMs() };
+    this.#accepted.set(peer, taken);
     raw.addEventListener('close', () => {
-      if (this.#admitted.get(peer) === taken) this.#admitted.delete(peer);
+      if (this.#accepted.get(peer) === taken) this.#accepted.delete(peer);
     });
     return false;
   }
 
-  #replaces(peer: NodeId, current: Admitted, direction: Direction, raw: RawConnection): boolean {
+  #replaces(peer: NodeId, current: Accepted, direction: Direction, raw: RawConnection): boolean {
     const now = this.#modules.clock.monotonicMs();
     const { raceMs, aliveMs, stretched = (ms) => ms } = this.#options;
     const heardMs = this.#modules.lastHeardMs(peer);

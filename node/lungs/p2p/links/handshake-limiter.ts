@@ -30,7 +30,7 @@ export interface InboundConnection {
 export class HandshakeLimiter {
   readonly #modules: HandshakeLimiterModules;
   /** each admitted connection, with the function that cancels its time limit */
-  readonly #admitted = new Map<InboundConnection, () => void>();
+  readonly #running = new Map<InboundConnection, () => void>();
   readonly #waiting = new Map<InboundConnection, () => void>();
   /** connections that have sent nothing yet, by host, oldest first */
   readonly #silent = new Map<string, Set<InboundConnection>>();
@@ -41,7 +41,7 @@ export class HandshakeLimiter {
   }
 
   get underWay(): number {
-    return this.#admitted.size;
+    return this.#running.size;
   }
 
   /** A connection was accepted. If too many are silent, the oldest one of the host with the most is closed. */
@@ -63,7 +63,7 @@ export class HandshakeLimiter {
     this.#heard(connection);
     if (connection.status !== 'open') return;
     connection.addEventListener('close', () => this.leave(connection));
-    if (this.#admitted.size < this.#modules.atOnce()) return this.#admit(connection);
+    if (this.#running.size < this.#modules.atOnce()) return this.#begin(connection);
     await new Promise<void>((resolve) => this.#waiting.set(connection, resolve));
   }
 
@@ -71,12 +71,12 @@ export class HandshakeLimiter {
   leave(connection: InboundConnection): void {
     this.#waiting.get(connection)?.();
     this.#waiting.delete(connection);
-    this.#admitted.get(connection)?.();
-    if (!this.#admitted.delete(connection)) return;
+    this.#running.get(connection)?.();
+    if (!this.#running.delete(connection)) return;
     for (const [next, go] of this.#waiting) {
-      if (this.#admitted.size >= this.#modules.atOnce()) return;
+      if (this.#running.size >= this.#modules.atOnce()) return;
       this.#waiting.delete(next);
-      this.#admit(next);
+      this.#begin(next);
       go();
     }
   }
@@ -90,9 +90,9 @@ export class HandshakeLimiter {
     }
   }
 
-  #admit(connection: InboundConnection): void {
+  #begin(connection: InboundConnection): void {
     const { clock, turnMs } = this.#modules;
-    this.#admitted.set(
+    this.#running.set(
       connection,
       clock.after(turnMs(), () => this.leave(connection)),
     );

@@ -59,7 +59,7 @@ interface Failures {
 /** Peers whose failures are remembered. A guess: twice the address book. A forgotten peer gets the shortest timeout. */
 const FAILED_PEERS_MAX = 1024;
 /** Interval for checking connections that are not links yet. No event announces that our own gossip stream opened. */
-const SETTLE_MS = 25;
+const CHECK_MS = 25;
 /**
  * Multiple of the time that gossip took. A guess: that time includes handshakes, which take more than one round trip.
  */
@@ -74,7 +74,7 @@ export class Links {
   /** the peer that failed longest ago comes first */
   readonly #failures = new Map<NodeId, Failures>();
   readonly #unlisten: (() => void)[] = [];
-  #cancelSettle: (() => void) | null = null;
+  #cancelCheck: (() => void) | null = null;
 
   constructor(modules: LinksModules, options: LinksOptions) {
     this.#modules = modules;
@@ -86,7 +86,7 @@ export class Links {
     const { gossip } = stack.services;
     const onOpen = (event: CustomEvent<Connection>): void => this.#opened(event.detail);
     const onClose = (event: CustomEvent<Connection>): void => this.#closed(event.detail);
-    const onGossip = (): void => this.#settle();
+    const onGossip = (): void => this.#check();
     stack.addEventListener('connection:open', onOpen);
     stack.addEventListener('connection:close', onClose);
     gossip.addEventListener('subscription-change', onGossip);
@@ -102,8 +102,8 @@ export class Links {
   /** No event is reported after this. */
   stop(): void {
     for (const unlisten of this.#unlisten.splice(0)) unlisten();
-    this.#cancelSettle?.();
-    this.#cancelSettle = null;
+    this.#cancelCheck?.();
+    this.#cancelCheck = null;
     this.#members.clear();
   }
 
@@ -158,7 +158,7 @@ export class Links {
         downReason: null,
       });
     }
-    this.#settle();
+    this.#check();
   }
 
   #closed(connection: Connection): void {
@@ -188,9 +188,9 @@ export class Links {
   }
 
   /** Checks every connected peer, and again soon while one of them is not a link yet. */
-  #settle(): void {
-    this.#cancelSettle?.();
-    this.#cancelSettle = null;
+  #check(): void {
+    this.#cancelCheck?.();
+    this.#cancelCheck = null;
     const { stack, clock } = this.#modules;
     if (this.#members.size === 0) return;
     const now = clock.monotonicMs();
@@ -215,7 +215,7 @@ export class Links {
         waiting = true;
       }
     }
-    if (waiting) this.#cancelSettle = clock.after(SETTLE_MS, () => this.#settle());
+    if (waiting) this.#cancelCheck = clock.after(CHECK_MS, () => this.#check());
   }
 
   #linked(peer: NodeId, member: Member, carrier: Connection): void {
@@ -238,7 +238,7 @@ export class Links {
       () => {
         if (!member.mtuProbes.has(carrier)) return;
         member.mtuProbes.set(carrier, 'passed');
-        this.#settle();
+        this.#check();
       },
       // Large messages did not pass, so the timeout will end this connection.
       () => undefined,

@@ -89,6 +89,6 @@ function lung(directions: Readonly<Record<number, Connection['direction']>>) {
     book,
     dialer: { wake: () => undefined },
   });
-  const dialled = () => book.takeDue(clock.monotonicMs(), 16, isUp).map(({ peer }) => peer);
+  const dialled = () => book.claimDue(clock.monotonicMs(), 16, isUp).map(({ peer }) => peer);
   return { clock, wanted, book, asked, closed, dialled };
 }

@@ -29,7 +29,7 @@ describe('an endpoint that changes hands while its last member is not wanted', (
     const addresses = new AddressBook(OWN, () => 1, OPTIONS, nobody, isWanted);
     addresses.add(`${A}/p2p/${PEER}`, 'found', 0);
     addresses.add(`${A}/p2p/${OTHER}`, 'found', 1);
-    expect(addresses.takeDue(1, 1, nobody)).toMatchObject([{ text: A, peer: OTHER }]);
+    expect(addresses.claimDue(1, 1, nobody)).toMatchObject([{ text: A, peer: OTHER }]);
   });
 });
 
@@ -38,18 +38,18 @@ describe('an endpoint that the address book gives to a connected member, and tha
 
   it('is dialled to see who is there', () => {
     const addresses = disputed();
-    expect(addresses.takeDue(1, 8, onlyPeer)).toMatchObject([{ text: A }]);
+    expect(addresses.claimDue(1, 8, onlyPeer)).toMatchObject([{ text: A }]);
     addresses.proven(A, OTHER, 2, 1);
     expect(addresses.list()).toMatchObject([{ text: A, peer: OTHER }]);
   });
 
   it('is not dialled while both are connected', () => {
-    expect(disputed().takeDue(1, 8, () => true)).toEqual([]);
+    expect(disputed().claimDue(1, 8, () => true)).toEqual([]);
   });
 
   it('is not dialled again after the connected member has answered there', () => {
     const addresses = disputed();
-    addresses.takeDue(1, 8, onlyPeer);
+    addresses.claimDue(1, 8, onlyPeer);
     addresses.proven(A, PEER, 2, 1);
     expect(addresses.nextDueAt(onlyPeer)).toBeNull();
   });
@@ -57,7 +57,7 @@ describe('an endpoint that the address book gives to a connected member, and tha
   it('is dialled only three times if nobody answers', () => {
     const addresses = disputed();
     const dials = [1, 2, 3, 4].map((n) => {
-      const due = addresses.takeDue(n * 2_000, 8, onlyPeer);
+      const due = addresses.claimDue(n * 2_000, 8, onlyPeer);
       addresses.failed(A, n * 2_000, { acceptedMs: 0 });
       return due.length;
     });
@@ -104,7 +104,7 @@ describe('the address book', () => {
     addresses.proven(B, PEER, 0, 5);
     let dials = 0;
     for (let now = 0; now < 10_000; now += 10) {
-      for (const { text } of addresses.takeDue(now, 8, nobody)) {
+      for (const { text } of addresses.claimDue(now, 8, nobody)) {
         if (text === A) dials += 1;
         addresses.failed(text, now, { acceptedMs: 0 });
       }
@@ -121,7 +121,7 @@ describe('the address book', () => {
     addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 4000; now += 10) {
-      for (const { text } of addresses.takeDue(now, 8, nobody)) {
+      for (const { text } of addresses.claimDue(now, 8, nobody)) {
         dials.push(now);
         addresses.failed(text, now, null);
       }
@@ -157,7 +157,7 @@ describe('the address book', () => {
     addresses.add(A, 'configured', 0);
     let now = 0;
     const nextTimeout = (): number | undefined => {
-      const [due] = addresses.takeDue((now += 1000), 8, nobody);
+      const [due] = addresses.claimDue((now += 1000), 8, nobody);
       addresses.failed(A, now, { acceptedMs: 0 });
       return due?.timeoutMs;
     };
@@ -167,26 +167,26 @@ describe('the address book', () => {
   it('does not dial connected peers, and dials a lost one at once', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0, PEER, PEER);
-    expect(addresses.takeDue(0, 8, (peer) => peer === PEER)).toEqual([]);
+    expect(addresses.claimDue(0, 8, (peer) => peer === PEER)).toEqual([]);
     expect(addresses.nextDueAt((peer) => peer === PEER)).toBeNull();
-    expect(addresses.takeDue(1, 8, nobody)).toEqual([expect.objectContaining({ text: A })]);
+    expect(addresses.claimDue(1, 8, nobody)).toEqual([expect.objectContaining({ text: A })]);
   });
 
   it('never dials two endpoints of one peer at once', () => {
     const addresses = book();
     addresses.add(A, 'found', 0, PEER, PEER);
     addresses.add(B, 'found', 0, PEER, PEER);
-    expect(addresses.takeDue(0, 8, nobody).length).toBe(1);
-    expect(addresses.takeDue(0, 8, nobody).length).toBe(0);
+    expect(addresses.claimDue(0, 8, nobody).length).toBe(1);
+    expect(addresses.claimDue(0, 8, nobody).length).toBe(0);
     addresses.failed(A, 10, null);
-    expect(addresses.takeDue(10, 8, nobody)).toEqual([expect.objectContaining({ text: B })]);
+    expect(addresses.claimDue(10, 8, nobody)).toEqual([expect.objectContaining({ text: B })]);
   });
 
   it('respects the limit of concurrent dials', () => {
     const addresses = book();
     addresses.add(A, 'found', 0);
     addresses.add(B, 'found', 0);
-    expect(addresses.takeDue(0, 1, nobody).length).toBe(1);
+    expect(addresses.claimDue(0, 1, nobody).length).toBe(1);
   });
 
   it('remembers which member answered, also when that changes', () => {
@@ -238,7 +238,7 @@ describe('the address book', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
-      addresses.takeDue(i * 1000, 8, nobody);
+      addresses.claimDue(i * 1000, 8, nobody);
       addresses.failed(A, i * 1000, { acceptedMs: 0 });
     }
     addresses.hurry(null, 5001);
@@ -254,7 +254,7 @@ describe('the address book of an overloaded node', () => {
     addresses.add(A, 'configured', 0);
     const dials: number[] = [];
     for (let now = 0; now < 40_000; now += 10) {
-      for (const { text } of addresses.takeDue(now, 8, nobody, multiplier)) {
+      for (const { text } of addresses.claimDue(now, 8, nobody, multiplier)) {
         dials.push(now);
         addresses.failed(text, now, null);
       }
@@ -267,18 +267,18 @@ describe('the address book of an overloaded node', () => {
     const addresses = pairedTable();
     addresses.add(A, 'configured', 0);
     addresses.add(B, 'configured', 0);
-    expect(addresses.takeDue(0, 8, nobody, multiplier).map(({ text }) => text)).toEqual([A]);
+    expect(addresses.claimDue(0, 8, nobody, multiplier).map(({ text }) => text)).toEqual([A]);
     expect(addresses.nextDueAt(nobody, multiplier)).toBe(17_500);
-    expect(addresses.takeDue(17_499, 8, nobody, multiplier)).toEqual([]);
-    expect(addresses.takeDue(100, 8, nobody).map(({ text }) => text)).toEqual([B]);
+    expect(addresses.claimDue(17_499, 8, nobody, multiplier)).toEqual([]);
+    expect(addresses.claimDue(100, 8, nobody).map(({ text }) => text)).toEqual([B]);
   });
 
   it('lets the other side dial first again after a connection is lost', () => {
     const addresses = pairedTable();
     addresses.add(B, 'configured', 0, PEER, PEER);
     addresses.hurry(PEER, 60_000, multiplier);
-    expect(addresses.takeDue(62_000, 8, nobody, multiplier)).toEqual([]);
-    expect(addresses.takeDue(77_500, 8, nobody, multiplier).length).toBe(1);
+    expect(addresses.claimDue(62_000, 8, nobody, multiplier)).toEqual([]);
+    expect(addresses.claimDue(77_500, 8, nobody, multiplier).length).toBe(1);
   });
 
   it('lets the other side dial first after a heal, also when calm, but not for long', () => {
@@ -287,15 +287,15 @@ describe('the address book of an overloaded node', () => {
     addresses.add(B, 'configured', 0, PEER, PEER);
     for (const peer of [OTHER, PEER]) addresses.yieldTo(peer, 1_000);
     addresses.hurry(null, 1_000);
-    expect(addresses.takeDue(1_599, 8, nobody).map(({ text }) => text)).toEqual([A]);
-    expect(addresses.takeDue(1_600, 8, nobody).map(({ text }) => text)).toEqual([B]);
+    expect(addresses.claimDue(1_599, 8, nobody).map(({ text }) => text)).toEqual([A]);
+    expect(addresses.claimDue(1_600, 8, nobody).map(({ text }) => text)).toEqual([B]);
   });
 
   it('keeps its longer pauses when another peer connects', () => {
     const addresses = book();
     addresses.add(A, 'configured', 0);
     for (let i = 0; i < 6; i += 1) {
-      addresses.takeDue(i * 10_000, 8, nobody, multiplier);
+      addresses.claimDue(i * 10_000, 8, nobody, multiplier);
       addresses.failed(A, i * 10_000, { acceptedMs: 0 });
     }
     addresses.hurry(null, 50_001, multiplier);
@@ -308,7 +308,7 @@ describe('the address book of an overloaded node', () => {
       const addresses = new AddressBook(OWN, () => dice.shift() ?? 0.5, OPTIONS);
       addresses.add(A, 'configured', 0);
       addresses.add(B, 'configured', 0);
-      return addresses.takeDue(0, 8, nobody).map(({ text }) => text);
+      return addresses.claimDue(0, 8, nobody).map(({ text }) => text);
     });
     expect(orders).toEqual([
       [B, A],

@@ -242,7 +242,7 @@ export class AddressBook {
    *
    * @param untriedMax limit of running dials to endpoints where nobody has answered yet
    */
-  takeDue(
+  claimDue(
     now: number,
     max: number,
     connected: (peer: NodeId) => boolean,

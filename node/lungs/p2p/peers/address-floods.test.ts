@@ -77,7 +77,7 @@ it.each([HONEST, null])('still dials an endpoint that a liar withdraws if %s has
   book.announced(LIAR, [ENDPOINT], 0);
   book.add(`${ENDPOINT}/p2p/${ABSENT}`, 'told', 1, source);
   book.announced(LIAR, [junk(1)], 2);
-  expect(book.takeDue(3, 8, connected)).toMatchObject([{ text: ENDPOINT, peer: ABSENT }]);
+  expect(book.claimDue(3, 8, connected)).toMatchObject([{ text: ENDPOINT, peer: ABSENT }]);
 });
 
 it('forgets hearsay about a connected member, and keeps what the member said itself', () => {
@@ -94,7 +94,7 @@ it('still dials a member that is lost after a long time in which nothing was dia
   const now = 2 * addressForgetMs;
   book.hurry(ABSENT, now);
   book.forget(now, connected);
-  expect(book.takeDue(now, 8, connected)).toMatchObject([{ text: ENDPOINT }]);
+  expect(book.claimDue(now, 8, connected)).toMatchObject([{ text: ENDPOINT }]);
 });
 
 describe('an address book that many liars have filled', () => {

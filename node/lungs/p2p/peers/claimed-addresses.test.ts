@@ -48,7 +48,7 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
       for (let now = 0; now < 130_000; now += 100) {
         book.add(ENDPOINT, origin, now);
         claim(book, now);
-        if (book.takeDue(now, 8, onlyLiar).length === 0) continue;
+        if (book.claimDue(now, 8, onlyLiar).length === 0) continue;
         times.push(now / 1_000);
         book.failed(ENDPOINT, now, { acceptedMs: 0 });
       }
@@ -59,14 +59,14 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   it('gets the longest timeout each time, so that a distant member need not wait for several checks', () => {
     const book = rarelyChecked();
     for (const now of [100_000, 130_000, 160_000]) {
-      expect(book.takeDue(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
+      expect(book.claimDue(now, 8, onlyLiar)).toMatchObject([{ timeoutMs: 2_000 }]);
       book.failed(ENDPOINT, now, { acceptedMs: 0 });
     }
   });
 
   it('is dialled at once, and at the usual pace, when the link is lost', () => {
     const book = rarelyChecked();
-    expect(book.takeDue(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
+    expect(book.claimDue(40_000, 8, () => false)).toMatchObject([{ text: ENDPOINT, timeoutMs: 500 }]);
     book.failed(ENDPOINT, 40_000, { acceptedMs: 0 });
     expect(book.nextDueAt(() => false)).toBe(41_000);
   });
@@ -74,15 +74,15 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   it('is dialled at once when a missing member is said to be there', () => {
     const book = rarelyChecked();
     book.add(`${ENDPOINT}/p2p/${HONEST}`, 'told', 40_000);
-    expect(book.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+    expect(book.claimDue(40_000, 8, onlyLiar)).toHaveLength(1);
   });
 
   it('is dialled once after a heal, and again if that dial is abandoned', () => {
     const book = rarelyChecked();
     book.hurry(null, 40_000);
-    expect(book.takeDue(40_000, 8, onlyLiar)).toHaveLength(1);
+    expect(book.claimDue(40_000, 8, onlyLiar)).toHaveLength(1);
     book.again(ENDPOINT, 40_250);
-    expect(book.takeDue(40_250, 8, onlyLiar)).toHaveLength(1);
+    expect(book.claimDue(40_250, 8, onlyLiar)).toHaveLength(1);
     book.failed(ENDPOINT, 41_000, { acceptedMs: 0 });
     expect(book.nextDueAt(onlyLiar)).toBe(70_250);
   });
@@ -129,10 +129,10 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   it('does not wait for the dials of other addresses of the liar if it is configured', () => {
     const book = newTable();
     book.add('/ip4/10.0.0.2/tcp/9000', 'found', 0, LIAR, LIAR);
-    book.takeDue(0, 8, () => false);
+    book.claimDue(0, 8, () => false);
     book.add(ENDPOINT, 'configured', 0);
     claim(book, 0);
-    expect(book.takeDue(1, 8, () => false)).toMatchObject([{ text: ENDPOINT }]);
+    expect(book.claimDue(1, 8, () => false)).toMatchObject([{ text: ENDPOINT }]);
   });
 
   /** The last check was at 34 s, and the next one is due at 64 s. */
@@ -318,7 +318,7 @@ function failedDials(
   const dials: string[] = [];
   for (let now = 0; now < untilMs; now += 100) {
     meanwhile?.(now);
-    for (const { text } of book.takeDue(now, 8, connected)) {
+    for (const { text } of book.claimDue(now, 8, connected)) {
       dials.push(text);
       book.failed(text, now, null);
     }

@@ -88,7 +88,7 @@ export class Dialer {
     const now = clock.monotonicMs();
     book.forget(now, connected);
     const untriedMax = untriedAtOnce(this.#dialsMax, links(), multiplier);
-    const due = book.takeDue(now, this.#free(multiplier), connected, multiplier, untriedMax);
+    const due = book.claimDue(now, this.#free(multiplier), connected, multiplier, untriedMax);
     for (const address of due) void this.#dial(address);
     if (this.#underWay >= this.#dialsMax) return;
     const next = book.nextDueAt(connected, multiplier);

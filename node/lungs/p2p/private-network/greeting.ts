@@ -25,11 +25,11 @@ export function greeting(connection: Protected, signal?: AbortSignal): Promise<v
   return new Promise((resolve, reject) => {
     let heard: Uint8Array = new Uint8Array(0);
     const done = (): void => {
-      connection.removeEventListener('message', hear);
+      connection.removeEventListener('message', onData);
       connection.removeEventListener('close', gone);
       signal?.removeEventListener('abort', gone);
     };
-    const hear = (event: Heard): void => {
+    const onData = (event: Heard): void => {
       event.stopImmediatePropagation();
       heard = Buffer.concat([heard, event.data.subarray()]);
       if (heard.length < GREETING.length) return;
@@ -47,7 +47,7 @@ export function greeting(connection: Protected, signal?: AbortSignal): Promise<v
       connection.abort(error);
       reject(error);
     };
-    connection.addEventListener('message', hear);
+    connection.addEventListener('message', onData);
     connection.addEventListener('close', gone);
     signal?.addEventListener('abort', gone);
   });

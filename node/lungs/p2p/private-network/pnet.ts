@@ -67,8 +67,8 @@ class PrivateConnection extends AbstractMultiaddrConnection {
     });
     this.#connection = connection;
     this.#secrets = secrets;
-    if (connection.direction === 'outbound' || secrets.keys.length === 1) this.#settle(0);
-    connection.addEventListener('message', ({ data }) => this.#take(data.subarray()));
+    if (connection.direction === 'outbound' || secrets.keys.length === 1) this.#selectKey(0);
+    connection.addEventListener('message', ({ data }) => this.#receive(data.subarray()));
     connection.addEventListener('drain', () => this.onMuxerDrain());
     connection.addEventListener('close', ({ error, local }) => {
       if (error === undefined) this.onTransportClosed();
@@ -77,7 +77,7 @@ class PrivateConnection extends AbstractMultiaddrConnection {
     });
   }
 
-  #take(data: Uint8Array): void {
+  #receive(data: Uint8Array): void {
     if (this.#ciphers !== null) return this.onData(this.#ciphers.inbound.apply(data, data));
     this.#early = Buffer.concat([this.#early, data]);
     if (this.#early.length < GREETING.length) return;
@@ -86,22 +86,22 @@ class PrivateConnection extends AbstractMultiaddrConnection {
     const fitting = keys.findIndex((key) =>
       timingSafeEqual(GREETING, new Cipher(remoteNonce, key).apply(first)),
     );
-    const { inbound } = this.#settle(fitting);
+    const { inbound } = this.#selectKey(fitting);
     this.onData(inbound.apply(this.#early, this.#early));
   }
 
   /** @param fitting index of the key; -1: none fits, so our own */
-  #settle(fitting: number): Ciphers {
+  #selectKey(fitting: number): Ciphers {
     const { keys, localNonce, remoteNonce, found } = this.#secrets;
     const index = Math.max(0, fitting);
     found(index);
-    const settled = keys[index] ?? new Uint8Array(0);
-    this.#ciphers = { inbound: new Cipher(remoteNonce, settled), outbound: new Cipher(localNonce, settled) };
+    const key = keys[index] ?? new Uint8Array(0);
+    this.#ciphers = { inbound: new Cipher(remoteNonce, key), outbound: new Cipher(localNonce, key) };
     return this.#ciphers;
   }
 
   sendData(data: { readonly byteLength: number; subarray(): Uint8Array }) {
-    const { outbound } = this.#ciphers ?? this.#settle(-1);
+    const { outbound } = this.#ciphers ?? this.#selectKey(-1);
     return {
       sentBytes: data.byteLength,
       canSendMore: this.#connection.send(outbound.apply(data.subarray())),

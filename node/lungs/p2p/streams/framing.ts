@@ -75,7 +75,7 @@ export function readFrame(
 ): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     const decoder = new FrameDecoder(bytesMax);
-    const settle = (end: () => void): void => {
+    const finish = (end: () => void): void => {
       stream.removeEventListener('message', onMessage);
       stream.removeEventListener('end', onEnd);
       stream.removeEventListener('close', onClose);
@@ -86,15 +86,15 @@ export function readFrame(
       onProgress();
       try {
         const [body] = decoder.push(event.data.subarray());
-        if (body !== undefined) settle(() => resolve(body));
+        if (body !== undefined) finish(() => resolve(body));
       } catch (error) {
-        settle(() => reject(error));
+        finish(() => reject(error));
       }
     };
-    const onEnd = (): void => settle(() => reject(new Error('stream ended before the frame')));
+    const onEnd = (): void => finish(() => reject(new Error('stream ended before the frame')));
     const onClose = (event: { readonly error?: Error }): void =>
-      settle(() => reject(event.error ?? new Error('stream closed before the frame')));
-    const onAbort = (): void => settle(() => reject(signal.reason));
+      finish(() => reject(event.error ?? new Error('stream closed before the frame')));
+    const onAbort = (): void => finish(() => reject(signal.reason));
     if (signal.aborted) {
       reject(signal.reason);
       return;

@@ -183,7 +183,7 @@ export class Heartbeats {
           if (beat.sequence <= sequence) throw new FrameError('beat out of order');
           sequence = beat.sequence;
           if (beat.part?.isAddition) state.additions.charge(this.#modules.clock.monotonicMs());
-          const vector = beat.part && vectors.take(beat.part);
+          const vector = beat.part && vectors.receive(beat.part);
           if (this.#peers.get(peer) === state) this.#heard(peer, state, beat, vector);
         }
       } catch (error) {

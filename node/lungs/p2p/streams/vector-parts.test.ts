@@ -58,7 +58,8 @@ describe('a vector in parts', () => {
   ])('is refused with too many $what', ({ beats, dotsOf }) => {
     const receiver = new VectorReceiver();
     expect(() => {
-      for (let n = 0; n < beats; n += 1) receiver.take({ dots: dotsOf(n), isAddition: true, hasMore: true });
+      for (let n = 0; n < beats; n += 1)
+        receiver.receive({ dots: dotsOf(n), isAddition: true, hasMore: true });
     }).toThrow(FrameError);
   });
 });
@@ -135,6 +136,6 @@ function stream() {
       part: sender.next(vector),
     });
     const { part } = decodeBeat(bytes);
-    return { got: part && receiver.take(part), bytes: bytes.length };
+    return { got: part && receiver.receive(part), bytes: bytes.length };
   };
 }

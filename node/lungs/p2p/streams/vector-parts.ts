@@ -54,7 +54,7 @@ export class VectorReceiver {
    * @returns the sender's vector; null while parts are missing
    * @throws FrameError when a part or the sum exceeds the limits
    */
-  take({ dots, isAddition, hasMore }: VectorPart): VersionVector | null {
+  receive({ dots, isAddition, hasMore }: VectorPart): VersionVector | null {
     if (dots.size > PART_RANGES_MAX) throw new FrameError(`beat with ${dots.size} ranges`);
     if (isAddition) this.#sum.join(dots);
     else this.#sum = dots.clone();

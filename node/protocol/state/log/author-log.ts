@@ -42,7 +42,7 @@ export class AuthorLog {
   }
 
   /** The commits since the last call, for the store. */
-  take(): readonly LogEntry[] {
+  drain(): readonly LogEntry[] {
     return this.#untaken.splice(0);
   }
 

@@ -83,7 +83,7 @@ function receive(replica: Replica, records: readonly SignedRecord[]): readonly I
   writeRecords(writer, records);
   for (const record of readRecords(new ByteReader(writer.finish()), BYTES_MAX))
     replica.merge(trustStored(record), NOW);
-  return replica.takeIncidents();
+  return replica.drainIncidents();
 }
 
 function isProven(incident: Incident): boolean {

@@ -112,7 +112,7 @@ export class Blocks {
     slab.bytes.writeUInt32LE(length + RELEASED, at);
     slab.live -= frameBytes(length);
     this.#live -= frameBytes(length);
-    this.#noteHole(position, frameBytes(length));
+    this.#recordHole(position, frameBytes(length));
     while (this.#wastedBytes() > this.#held * WASTE_MAX) this.#empty(this.#worst());
   }
 
@@ -124,7 +124,7 @@ export class Blocks {
     return number * this.#slabUnits + (slab.used - size) / UNIT_BYTES;
   }
 
-  #noteHole(position: Position, size: number): void {
+  #recordHole(position: Position, size: number): void {
     if (size > HOLE_BYTES_MAX) return;
     const holes = this.#holes.get(size);
     if (holes === undefined) this.#holes.set(size, [position]);

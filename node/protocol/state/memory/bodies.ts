@@ -65,7 +65,7 @@ export class Bodies {
   readonly #lost = new Map<number, RecordId>();
   /** serials behind a damaged page of the store. They cannot be written either, so no member is asked for them */
   readonly #unreachable = new Set<number>();
-  /** how many were found damaged since `takeFound` */
+  /** how many were found damaged since `drainFound` */
   #found = 0;
 
   /** @param reader null: all records are held in memory */
@@ -75,7 +75,7 @@ export class Bodies {
   }
 
   /** Whether memory holds only the head of this record. @param bytes canonical, from `from` to their end */
-  takes(bytes: Uint8Array, from: number): boolean {
+  belongsOnDisk(bytes: Uint8Array, from: number): boolean {
     const isLarge = isWhole({ bytes }) && bodyBytesOf(bytes, from) > this.#options.packedBytesMax;
     return isLarge && this.#reader !== null && bytes[from + 1] !== TOMBSTONE;
   }
@@ -89,11 +89,11 @@ export class Bodies {
   add(serial: number, { id, bytes }: Pick<SignedRecord, 'id' | 'bytes'>): void {
     this.#young.set(serial, { id, bytes });
     this.#youngBytes += bytes.length;
-    this.#letGo();
+    this.#pruneReplaced();
   }
 
   /** Forgets the oldest bytes that the store has. Records that are missing or damaged there are tried again later. */
-  #letGo(): void {
+  #pruneReplaced(): void {
     let misses = 0;
     for (const [serial, young] of this.#young) {
       if (this.#youngBytes <= this.#options.youngBytesMax || misses === MISSES_MAX) return;
@@ -143,7 +143,7 @@ export class Bodies {
   }
 
   /** How many records were found damaged since the last call. */
-  takeFound(): number {
+  drainFound(): number {
     const found = this.#found;
     this.#found = 0;
     return found;

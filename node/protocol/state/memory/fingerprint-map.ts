@@ -59,7 +59,7 @@ export class FingerprintMap {
   /** Moves a list into this empty map. */
   fill(list: FingerprintList): void {
     this.#size = list.size;
-    this.#table = list.takeSorted();
+    this.#table = list.drainSorted();
     this.#rebuild(homesFor(this.#size), TAIL_MIN);
   }
 
@@ -213,7 +213,7 @@ export class FingerprintList {
   }
 
   /** Pairs of number + 1 and fingerprint, by fingerprint, then number. */
-  takeSorted(): Uint32Array<ArrayBuffer> {
+  drainSorted(): Uint32Array<ArrayBuffer> {
     this.#sort();
     const pairs = this.#pairs.subarray(0, 2 * this.#size);
     this.#pairs = new Uint32Array(0);

@@ -136,21 +136,22 @@ export class PackedRecords {
 
   /** About how many bytes a record takes here. It must not depend on the seal, which a draft lacks. */
   sizeOf({ key, context, bytes }: SignedRecord): number {
-    if (isWhole({ bytes }) && !this.#bodies.takes(bytes, 0)) return bodyBytesOf(bytes) + SEAL_SHARE_BYTES;
+    if (isWhole({ bytes }) && !this.#bodies.belongsOnDisk(bytes, 0))
+      return bodyBytesOf(bytes) + SEAL_SHARE_BYTES;
     return HEAD_BYTES + Buffer.byteLength(key) + context.length * CONTEXT_ENTRY_BYTES;
   }
 
   /** Adds a record that the store does not have yet. */
   add(serial: number, record: SignedRecord): Position {
     const [bytes, from] = record.kept === undefined ? [bufferOf(record.bytes), 0] : [record.kept, RECORD_AT];
-    if (!this.#bodies.takes(bytes, from)) return this.#add(serial, { bytes, from, id: null });
+    if (!this.#bodies.belongsOnDisk(bytes, from)) return this.#add(serial, { bytes, from, id: null });
     this.#bodies.add(serial, record);
     return this.#add(serial, { bytes, from, id: Buffer.from(record.id, 'hex') });
   }
 
   /** Adds a record that the store has. */
   load(serial: number, { bytes }: KeptRecord): Position {
-    const id = this.#bodies.takes(bytes, RECORD_AT) ? bytes.subarray(ID_AT, RECORD_AT) : null;
+    const id = this.#bodies.belongsOnDisk(bytes, RECORD_AT) ? bytes.subarray(ID_AT, RECORD_AT) : null;
     return this.#add(serial, { bytes, from: RECORD_AT, id });
   }
 

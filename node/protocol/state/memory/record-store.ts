@@ -211,10 +211,10 @@ export class RecordStore {
       if (left.push(cell) % LOADED_PIECE_RECORDS === 0) yield;
     }
     const serialOf = (cell: number): number => this.#packed.serialOf(this.#cells.first(cell));
-    return this.#takeOut(left.sort((a, b) => serialOf(a) - serialOf(b)));
+    return this.#extract(left.sort((a, b) => serialOf(a) - serialOf(b)));
   }
 
-  *#takeOut(cells: readonly number[]): Generator<StoredRecord, void, undefined> {
+  *#extract(cells: readonly number[]): Generator<StoredRecord, void, undefined> {
     for (const cell of cells) {
       const stored = this.#read(this.#cells.first(cell));
       this.#drop(cell, this.#cells.first(cell), stored.record);
@@ -225,7 +225,7 @@ export class RecordStore {
 
   /** All drafts have their seals now. */
   sealed(): void {
-    for (const { serial, cell, record } of this.#unsealed.take())
+    for (const { serial, cell, record } of this.#unsealed.drain())
       for (const position of this.#cells.all(cell))
         if (this.#packed.serialOf(position) === serial) this.#packed.seal(position, record.bytes);
   }

@@ -35,7 +35,7 @@ export class UnsealedRecords {
   }
 
   /** Removes all, because they have their seals now. */
-  take(): readonly UnsealedRecord[] {
+  drain(): readonly UnsealedRecord[] {
     const drafts = this.#drafts;
     this.#drafts = [];
     return drafts;

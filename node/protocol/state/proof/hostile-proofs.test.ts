@@ -63,7 +63,7 @@ function playAndProve(script: readonly Step[]): Replica {
     else if (action === 'revive') replica.evidence.revive(record);
     else if (action === 'collect') replica.collect(replica.lastSerial, Infinity, liars.length);
     else replica.write([{ key: KEY, value: '2' }], null, NOW);
-    replica.takeChanges();
+    replica.drainChanges();
     const verdict = verifyDocument(proofDocument(replica, KEY, signRoot(replica.root(), NOW, ada)), ada.id);
     expect(verdict.ok ? verdict.winner?.id : verdict.reason).toBe(replica.get(KEY)?.winner.id);
   }
