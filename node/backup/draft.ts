@@ -54,7 +54,8 @@ export class BackupDraft {
   /**
    * Assembles and verifies the backup file once the last try is complete. The draft is empty afterwards.
    *
-   * @param isRemainder the last try asked only for what earlier tries lacked. Another command may have deleted them since
+   * @param isRemainder the last try asked only for what earlier tries lacked. Another command may have deleted them
+   *   since
    * @param file another name for the result, in the same directory
    * @returns why the result is no valid backup; null: it is valid, and has replaced the file
    */

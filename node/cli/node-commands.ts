@@ -3,7 +3,6 @@ import { EXIT } from '../errors.ts';
 import type { ReadyResponse, StatusResponse } from '../http/schemas.ts';
 import type { Command } from './command.ts';
 import type { NodeClient } from './node-client.ts';
-import { table } from './table.ts';
 
 const STATUS_UNAVAILABLE = 503;
 
@@ -97,4 +96,19 @@ function linkOf({ state, rtt_ms }: StatusResponse['peers'][number]['p2p']): stri
 
 export function dateOf(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, 'Z');
+}
+
+/** Rows of text with aligned columns, without blanks at the ends of lines. */
+function table(rows: readonly (readonly string[])[]): string {
+  const widths: number[] = [];
+  for (const row of rows)
+    for (const [i, cell] of row.entries()) widths[i] = Math.max(widths[i] ?? 0, cell.length);
+  return rows
+    .map((row) =>
+      row
+        .map((cell, i) => cell.padEnd(widths[i] ?? 0))
+        .join('  ')
+        .trimEnd(),
+    )
+    .join('\n');
 }

@@ -101,7 +101,7 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
     : { ok: false, reason: 'members', reachable: 1, need: 2, root: OURS };
   const modules = {
     driver: {
-      settled: () => true,
+      flushed: () => true,
       announceShutdown: async (rest: string) => {
         if (world.failsAt === rest) throw world.failure;
         world.said.push(rest);

@@ -17,8 +17,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
 import { HttpProblem } from '../../errors.ts';
-import { hostCheck } from './host-names.ts';
-import { isLoopbackAddress } from './loopback.ts';
+import { hostCheck, isLoopbackAddress } from './host-names.ts';
 import { mayRead } from './read-rights.ts';
 import {
   covers,

@@ -10,7 +10,7 @@ import type { Socket } from 'node:net';
 import { createServer, type Server as TlsServer, type TLSSocket } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
 import { HttpProblem } from '../../errors.ts';
-import { isLoopbackAddress } from '../auth/loopback.ts';
+import { isLoopbackAddress } from '../auth/host-names.ts';
 
 /** PEM */
 export interface TlsOptions {

@@ -17,8 +17,7 @@ import {
 } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';
 import type { SizeFailure } from '../../protocol/sync/page-size.ts';
-import { ConcurrencyLimit } from '../concurrency-limit.ts';
-import { atOnce, type Health } from '../overload.ts';
+import { ConcurrencyLimit, atOnce, type Health } from '../overload.ts';
 import { addressesIn, beaconIn, doubtOf, getOf, isTooLarge, membersIn } from './client/answers.ts';
 import { pollState } from './client/poll.ts';
 import { EndpointRegistry, TAG } from './client/endpoint-registry.ts';

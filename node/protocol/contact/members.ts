@@ -128,8 +128,8 @@ export class Members {
   /**
    * Members that were silent for too long stop counting.
    *
-   * @param hasSeenMajority this node has reached a majority since it started. Until then it cannot know which stopped members
-   *   are running again, perhaps across a partition
+   * @param hasSeenMajority this node has reached a majority since it started. Until then it cannot know which stopped
+   *   members are running again, perhaps across a partition
    * @param isPresumed whether a member that this node does not watch is up, by the rumours. Such a member is not silent
    */
   sweep(hasSeenMajority = false, isPresumed: (id: NodeId) => boolean = () => false): void {

@@ -14,8 +14,8 @@ import { isExpiry } from './expiry.ts';
 import type { SignedRecord } from './record.ts';
 
 /**
- * Live records of one key beyond which a node resolves the conflict (`upkeep/sibling-limiter.ts`): each merge compares a
- * record with all live records of its key. Honest nodes create one per side of a partition.
+ * Live records of one key beyond which a node resolves the conflict (`upkeep/sibling-limiter.ts`): each merge compares
+ * a record with all live records of its key. Honest nodes create one per side of a partition.
  */
 export const SIBLINGS_MAX = 16;
 /** From this number on, further siblings are refused until the conflict is resolved. */

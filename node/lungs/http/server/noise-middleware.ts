@@ -3,7 +3,13 @@
  * behind it see the request that is inside: a GET of the state, of the identity or of the status, or an exchange.
  */
 import type { Request, RequestHandler, Response } from 'express';
-import { EXCHANGE_BYTES_MAX, type CountBytes, type TrafficKind } from '../../../ports.ts';
+import {
+  EXCHANGE_BYTES_MAX,
+  type CountBytes,
+  type TrafficKind,
+  type Clock,
+  type LungSink,
+} from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { setAsker } from './askers.ts';
 import { HOLDER_HEADER, TWINS_HEADER } from '../duplicate-ids.ts';
@@ -19,7 +25,6 @@ import {
   WALL_HEADER,
   type MemberKeys,
 } from '../member.ts';
-import { outsiderCheck, type OutsiderModules } from './outsiders.ts';
 import { refuse, type Refusal } from './refusals.ts';
 import { SocketBytes } from '../socket-bytes.ts';
 import { BodyReader } from './body-reader.ts';
@@ -184,4 +189,35 @@ const POLL = /^\/api\/lattice\/state\?wait=[0-9.]{1,10}$/;
 function trafficOf({ method, headers }: Inner): TrafficKind {
   if (method === 'POST') return 'exchange';
   return headers['if-none-match'] === undefined ? 'probe' : 'poll';
+}
+
+// Refuses nodes that have the cluster key but are revoked or not admitted. Such nodes retry once a second.
+
+interface OutsiderModules {
+  readonly clock: Clock;
+  readonly sink: LungSink;
+  /** whether the operator has revoked this node or never admitted it; absent: there are no outsiders */
+  readonly isOutsider?: (member: NodeId) => boolean;
+}
+
+/** Least time between two events about refused outsiders, ms. */
+const TELL_EVERY_MS = 60_000;
+
+/** @returns a function that says whether it has refused this member's request */
+function outsiderCheck({
+  isOutsider,
+  sink,
+  clock,
+}: OutsiderModules): (member: NodeId, response: Response) => boolean {
+  let toldMs = -Infinity;
+  return (member, response) => {
+    if (isOutsider?.(member) !== true) return false;
+    const now = clock.monotonicMs();
+    if (now - toldMs > TELL_EVERY_MS) {
+      toldMs = now;
+      sink({ type: 'refused', peer: member, what: 'peer', reason: 'not_admitted' });
+    }
+    refuse(response, 'outsider');
+    return true;
+  };
 }
