@@ -71,27 +71,27 @@ class World {
 
 describe('tasks in turns', () => {
   it('run up to the limit at once, in the order of arrival', async () => {
-    const world = new World(2);
-    world.asks('a', 'b', 'c', 'd');
-    expect(world.begun).toEqual(['a', 'b']);
-    await world.ends('b');
-    expect(world.begun).toEqual(['a', 'b', 'c']);
-    await world.ends('a');
-    expect(world.begun).toEqual(['a', 'b', 'c', 'd']);
+    const tasks = new Tasks(2);
+    tasks.asks('a', 'b', 'c', 'd');
+    expect(tasks.begun).toEqual(['a', 'b']);
+    await tasks.ends('b');
+    expect(tasks.begun).toEqual(['a', 'b', 'c']);
+    await tasks.ends('a');
+    expect(tasks.begun).toEqual(['a', 'b', 'c', 'd']);
   });
 
   it('follow a limit that falls and rises again', async () => {
-    const world = new World(3);
-    world.asks('a', 'b', 'c', 'd', 'e', 'f');
-    world.atOnce = 1;
-    await world.ends('a');
-    await world.ends('b');
-    expect(world.begun).toEqual(['a', 'b', 'c']);
-    await world.ends('c');
-    expect(world.begun).toEqual(['a', 'b', 'c', 'd']);
-    world.atOnce = 3;
-    await world.ends('d');
-    expect(world.begun).toEqual(['a', 'b', 'c', 'd', 'e', 'f']);
+    const tasks = new Tasks(3);
+    tasks.asks('a', 'b', 'c', 'd', 'e', 'f');
+    tasks.atOnce = 1;
+    await tasks.ends('a');
+    await tasks.ends('b');
+    expect(tasks.begun).toEqual(['a', 'b', 'c']);
+    await tasks.ends('c');
+    expect(tasks.begun).toEqual(['a', 'b', 'c', 'd']);
+    tasks.atOnce = 3;
+    await tasks.ends('d');
+    expect(tasks.begun).toEqual(['a', 'b', 'c', 'd', 'e', 'f']);
   });
 
   it('continue after one fails, and its caller gets the error', async () => {
@@ -105,7 +105,7 @@ describe('tasks in turns', () => {
   });
 });
 
-class World {
+class Tasks {
   readonly begun: string[] = [];
   atOnce: number;
   readonly #turns = new ConcurrencyLimit(() => this.atOnce);
