@@ -20,7 +20,7 @@ import { dateOf } from './node-commands.ts';
 import { checkSettings, settingOf } from './settings.ts';
 
 const REFUSED_SHOWN_MAX = 10;
-const CLUSTER_OPTIONS = ['delete-others', 'at', 'token-file'];
+const CLUSTER_OPTIONS = ['delete-others', 'at', 'token-file', 'ca-file', 'cert-file'];
 
 export const BACKUP_COMMANDS: readonly Command[] = [
   {

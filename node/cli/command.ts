@@ -21,7 +21,7 @@ export interface Command {
   readonly help?: string;
   /** whole command lines for `--help` */
   readonly examples?: readonly string[];
-  /** it asks a running node, so it takes `--at` and `--token-file` */
+  /** it asks a running node, so it takes `--at` and the options for credentials */
   readonly asksNode?: boolean;
   /** `--json` has no meaning for it */
   readonly isPlain?: boolean;

@@ -41,10 +41,11 @@ export const DOCTOR: Command = {
   asksNode: true,
   help:
     'Checks settings, the node, its members over both lungs, clocks, versions and room. Exits with 7 if it finds a ' +
-    'problem.',
+    'problem. With --at, it skips the settings.',
   examples: ['docker compose exec node aethel doctor'],
-  run: async ({ node, say }) => {
-    const findings = await examine(node);
+  run: async ({ node, value, say }) => {
+    // An operator's own machine has no settings for a node.
+    const findings = await examine(node, value('at') === undefined ? ofSettings() : []);
     const lines = findings.map(
       ({ isFine, about, text, advice }) =>
         `${isFine ? 'ok     ' : 'PROBLEM'}  ${about}: ${text}${advice === null ? '' : `\n         -> ${advice}`}`,
@@ -55,8 +56,7 @@ export const DOCTOR: Command = {
   },
 };
 
-async function examine(nodeOf: () => NodeClient): Promise<readonly Finding[]> {
-  const settings = ofSettings();
+async function examine(nodeOf: () => NodeClient, settings: readonly Finding[]): Promise<readonly Finding[]> {
   let node: NodeClient;
   let status: StatusResponse;
   try {

@@ -5,7 +5,8 @@
 import { once } from 'node:events';
 import { request as requestHttp, type IncomingMessage } from 'node:http';
 import { request as requestHttps } from 'node:https';
-import { CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
+import type { SecureContextOptions } from 'node:tls';
+import { codeOf, CommandError, EXIT, messageOf, RefusedError } from '../errors.ts';
 
 /** A response of the node, with its body as text. */
 export interface Answer {
@@ -28,11 +29,15 @@ export interface Question {
 
 /** A write may wait for up to 60 s for other members. */
 const SILENCE_MAX_MS = 65_000;
+const STATUS_UNAUTHORIZED = 401;
 const STATUS_NOT_FOUND = 404;
 const NO_VALUE = 'urn:aethel:problem:not-found';
 
 /** A proxy sends these when it gets no answer. */
 const GATEWAY_STATUSES: ReadonlySet<number> = new Set([502, 503, 504]);
+
+/** OpenSSL's codes for a certificate whose authority is unknown. */
+const UNKNOWN_AUTHORITY = /^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED_CERT|^CERT_SIGNATURE_FAILURE/;
 
 export const CUT_OFF = 'the node reaches no other member, so its data may be old';
 
@@ -41,16 +46,19 @@ export class NodeClient {
   /** without a slash at the end */
   readonly url: string;
   readonly #token: string | null;
+  readonly #tls: SecureContextOptions | null;
   #hasWarned = false;
 
-  constructor(url: string, token: string | null) {
+  /** @param tls null: the cluster is not known to use TLS */
+  constructor(url: string, token: string | null, tls: SecureContextOptions | null = null) {
     this.url = url;
     this.#token = token;
+    this.#tls = tls;
   }
 
-  /** Another node, with the same token. */
+  /** Another node, with the same credentials. Members name each other by `http://`, which would expose the token. */
   at(url: string): NodeClient {
-    return new NodeClient(url, this.#token);
+    return new NodeClient(this.#tls ? url.replace(/^http:/, 'https:') : url, this.#token, this.#tls);
   }
 
   /** @throws CommandError when the node does not answer, or refuses */
@@ -80,6 +88,7 @@ export class NodeClient {
     const request = (this.url.startsWith('https:') ? requestHttps : requestHttp)(this.url + path, {
       method,
       agent: false,
+      ...this.#tls,
       headers: {
         ...(this.#token !== null && { authorization: `Bearer ${this.#token}` }),
         ...(question.isLenient === true && { prefer: 'handling=lenient' }),
@@ -96,7 +105,7 @@ export class NodeClient {
     try {
       [response] = (await once(request, 'response')) as [IncomingMessage];
     } catch (error) {
-      throw this.#unreachable(error);
+      throw this.#withoutResponse(error);
     }
     const status = response.statusCode ?? 0;
     if (isSuccess(status) || question.expected === null) return response;
@@ -115,6 +124,26 @@ export class NodeClient {
 
   #refused(status: number, text: string): CommandError {
     return new RefusedError(`${this.url} refused (${status}): ${reasonIn(text)}`, status);
+  }
+
+  #withoutResponse(error: unknown): CommandError {
+    const code = codeOf(error);
+    if (code.endsWith('CERTIFICATE_REQUIRED'))
+      return new RefusedError(
+        `${this.url} requires a client certificate: name the file that \`aethel tls client\` printed in ` +
+          '--cert-file or AETHEL_CLI_CERT_FILE',
+        STATUS_UNAUTHORIZED,
+      );
+    if (UNKNOWN_AUTHORITY.test(code))
+      return new CommandError(
+        `the certificate of ${this.url} is not trusted: name its ca.pem in --ca-file or AETHEL_CLI_CA_FILE`,
+      );
+    // A node closes the connection without an alert when it does not accept a certificate.
+    if (this.#tls?.cert === undefined || !['ECONNRESET', 'EPIPE'].includes(code))
+      return this.#unreachable(error);
+    return this.#unreachable(
+      `${messageOf(error)}; the client certificate may have expired, or be from another authority`,
+    );
   }
 
   #unreachable(error: unknown): CommandError {

@@ -86,7 +86,7 @@ function callOf(parser: Parser): Call {
     isJson,
     value,
     has: (option) => valueOf(option) === true,
-    node: () => clientOf(value('at'), value('token-file')),
+    node: () => clientOf(value),
     say: (text, json) => console.log(isJson ? JSON.stringify(json, null, 2) : text),
     // main.ts handles the errors of standard output.
     write: (bytes) => new Promise((resolve) => process.stdout.write(bytes, () => resolve())),

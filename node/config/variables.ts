@@ -106,6 +106,12 @@ export const Variables = z.object({
   AETHEL_TLS_CLIENT_CA_FILE: path()
     .optional()
     .describe('If set, TLS clients need a certificate that this authority signed.'),
+  AETHEL_CLI_CA_FILE: path()
+    .optional()
+    .describe('For commands with `--at https://…`: the authority that signed the certificate of the node.'),
+  AETHEL_CLI_CERT_FILE: path()
+    .optional()
+    .describe('For the same commands: a client certificate and its key, as `aethel tls client` prints them.'),
   AETHEL_API_READS: choice(['open', 'token'])
     .optional()
     .describe(

@@ -1,5 +1,5 @@
 /** A node with a certificate, which is replaced while it runs; and one that knows its clients by theirs. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -99,6 +99,56 @@ it(
     await expect(put(readFileSync(own, 'utf8'), 'bills%2F2')).rejects.toThrow(refused);
     aethel('token revoke billing --file tokens');
     await until(async () => ((await put(billing, 'bills%2F1')) === 401 ? true : null), nodes, BUDGET_MS);
+  },
+  3 * BUDGET_MS,
+);
+
+it(
+  'commands reach a node that requires client certificates, and say what they lack',
+  async () => {
+    const cwd = newDirectory();
+    const aethel = (line: string) =>
+      spawnSync(process.execPath, [process.env['BUILT_NODE'] ?? MAIN, ...line.split(' ')], {
+        cwd,
+        encoding: 'utf8',
+        timeout: BUDGET_MS,
+      });
+    for (const name of ['ours', 'theirs']) {
+      aethel(`tls init --authority ${name} --out ${name}`);
+      writeFileSync(join(cwd, `${name}.pem`), aethel(`tls client admin --authority ${name}`).stdout);
+    }
+    aethel('token add admin write operate --certificate --file tokens');
+    const { url } = await startedNode(nodes, {
+      AETHEL_TLS_CERT_FILE: join(cwd, 'ours/node.pem'),
+      AETHEL_TLS_KEY_FILE: join(cwd, 'ours/node.pem'),
+      AETHEL_TLS_CLIENT_CA_FILE: join(cwd, 'ours/ca.pem'),
+      AETHEL_API_TOKENS_FILE: join(cwd, 'tokens'),
+      AETHEL_API_TOKEN: 'J8kq2vXw7RtY4mNp9ZcL',
+      AETHEL_API_READS: 'open',
+    });
+    const at = `--at ${url.replace('http:', 'https:')}`;
+    const trusting = `${at} --ca-file ours/ca.pem`;
+    for (const [line, status, advice] of [
+      [`status ${trusting}`, 6, /requires a client certificate.*--cert-file/],
+      [`backup copy ${trusting}`, 6, /^aethel: [^\n]*--cert-file[^\n]*\n$/],
+      [`watch ${trusting}`, 6, /--cert-file/],
+      [`status ${at}`, 2, /not trusted.*--ca-file/],
+      [`backup copy ${at}`, 2, /^aethel: [^\n]*--ca-file[^\n]*\n$/],
+      [`status ${trusting} --cert-file theirs.pem`, 5, /client certificate.*another authority/],
+      [`status ${trusting} --cert-file ours/ca.pem`, 2, /--cert-file: .*private key/],
+      [`status ${trusting} --cert-file absent.pem`, 3, /--cert-file: /],
+      [`status ${at} --ca-file tokens`, 2, /--ca-file: .*certificate/],
+    ] as const)
+      expect({ line, ...aethel(line) }).toMatchObject({
+        line,
+        status,
+        stderr: expect.stringMatching(advice),
+      });
+    expect(aethel(`put greeting hello ${trusting} --cert-file ours.pem`)).toMatchObject({ status: 0 });
+    writeFileSync(join(cwd, '.env'), 'AETHEL_CLI_CA_FILE=ours/ca.pem\nAETHEL_CLI_CERT_FILE=ours.pem\n');
+    expect(aethel(`backup copy ${at}`)).toMatchObject({ status: 0 });
+    expect(aethel(`doctor ${at}`).stdout).toMatch(/^ok +node: it is ready/);
+    expect(aethel('verify copy').stdout).toContain('valid: 1 keys');
   },
   3 * BUDGET_MS,
 );
