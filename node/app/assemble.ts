@@ -12,6 +12,7 @@ import { makeLungs, type Lungs } from './lungs.ts';
 import { systemClock as clock, verifyingThreads } from './machine.ts';
 import { makePeerDiscovery, knownMembers } from './peer-discovery.ts';
 import { openState, type OpenState } from './open-state.ts';
+import { watchProtections } from './protections.ts';
 import { SecretWatch } from './secret-watch.ts';
 import { crash } from './crash.ts';
 import { createApp } from '../http/app.ts';
@@ -205,10 +206,9 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     noted: (action) => metrics.observeAudit(action),
   });
   const parts = { driver, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
-  const conditions: ConditionWatch = new ConditionWatch(
-    { clock, logger },
-    checksOf({ ...state, ...parts, incidents, addresses }),
-  );
+  const lostProtections = watchProtections(config.stateDir, settings, logger);
+  const checks = checksOf({ ...state, ...parts, incidents, addresses, lostProtections });
+  const conditions: ConditionWatch = new ConditionWatch({ clock, logger }, checks);
   const app = mount(state, lungs, {
     api: meteredApi(api, metrics, traces),
     metrics,

@@ -48,6 +48,7 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   threads: failing('verifier'),
   certificate_expiring: certificate(1.5 * DAY_MS),
   certificate_invalid: certificate(-DAY_MS),
+  lost_protection: (parts) => parts.lostProtections().push('TLS'),
   reload: failing('settings'),
   second_lung: ({ lungs: { http } }) => set(http, { answering: [] }),
   discovery: failing('discovery'),

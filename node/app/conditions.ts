@@ -40,6 +40,7 @@ export interface CheckedParts extends OpenState {
   readonly audit: Fallible;
   readonly traces: Fallible | null;
   readonly discovery: Fallible | null;
+  readonly lostProtections: () => readonly string[];
 }
 
 /** Three times as long as one lung takes to introduce a member to the other. */
@@ -185,6 +186,13 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
       name: 'threads',
       find: () => verifier.failure,
       remedy: 'Check the limits on memory, threads and open files, then restart the node.',
+    },
+    {
+      name: 'lost_protection',
+      find: () => prefixed('this node now runs without', parts.lostProtections().join(', ') || null),
+      remedy:
+        'Start it with its former settings; with compose, check COMPOSE_FILE in .env, and use no -f. If this is ' +
+        'intended, delete the file `protections` in its state directory, and restart it.',
     },
     { name: 'certificate_expiring', find: () => expiring(settings.config.certificates), remedy: RENEW },
     { name: 'certificate_invalid', find: () => notValid(settings.config.certificates), remedy: RENEW },

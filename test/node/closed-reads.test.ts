@@ -1,7 +1,16 @@
 /** A node with closed reads, and its members, which have no token and still keep in sync over HTTP. */
 import { createHmac, hash, hkdfSync, randomBytes } from 'node:crypto';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { useClosables } from '../support/closables.ts';
-import { CLUSTER_KEY, environment, freePort, NodeProcess, until } from '../support/node-process.ts';
+import {
+  CLUSTER_KEY,
+  environment,
+  freePort,
+  NodeProcess,
+  startedNode,
+  until,
+} from '../support/node-process.ts';
 import { testIdentity } from '../support/records.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
@@ -67,6 +76,31 @@ it(
     expect(statuses).toEqual([401, 401, 401, 401, 401]);
   },
   BUDGET_MS,
+);
+
+it(
+  'warns at every start after it has lost a protection, until the operator accepts that',
+  async () => {
+    const { node, env, url, stateDir } = await startedNode(nodes, { AETHEL_API_TOKEN: TOKEN });
+    const restart = async (more: Readonly<Record<string, string>>): Promise<void> => {
+      await node.halt();
+      node.output = '';
+      node.start({ ...env, ...more });
+      await node.says('LATTICE READY', BUDGET_MS);
+    };
+    const warnings = async (): Promise<unknown> => (await talk(`${url}/ready`)).body['warnings'] ?? [];
+    await restart({ AETHEL_API_READS: 'token' });
+    await restart({});
+    expect(await warnings()).toEqual([expect.stringContaining('without: closed reads')]);
+    await restart({});
+    await node.says(/Degraded.*lost_protection/, BUDGET_MS);
+    const metrics = await (await fetch(`${url}/metrics`)).text();
+    expect(metrics).toContain('aethel_degraded{condition="lost_protection"} 1');
+    rmSync(join(stateDir, 'protections'));
+    await restart({});
+    expect(await warnings()).toEqual([]);
+  },
+  3 * BUDGET_MS,
 );
 
 /** A valid request of `aethel/http/v1`, the member protocol without encryption. */
