@@ -4,9 +4,9 @@
 # Ports 8000-8019 are published on 127.0.0.1 only.
 # `down`, `up`, scaling and new images keep the state; `down -v` deletes it (docs/how-to/run.md, "What keeps your
 # data"). Compose names the project after this directory. Two checkouts whose directories have the same name need -p or
-# COMPOSE_PROJECT_NAME.
+# COMPOSE_PROJECT_NAME. Add overlays with compose/enable.sh: a command with -f drops those that it does not name.
 #
-#   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:24, see scripts/bootstrap/airgapped.yml)
+#   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:24, see docs/how-to/offline.md)
 #   AETHEL_TAG          tag of aethel/node (dev)
 #   AETHEL_PORTS        ports on 127.0.0.1, at least one per replica (8000-8019)
 #   AETHEL_API_TOKEN    the bearer token that clients need for writes; default: a random one, which this prints:

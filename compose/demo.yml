@@ -1,9 +1,9 @@
 # The control room on containers:
 #
-#   docker compose -f docker-compose.yml -f compose/demo.yml up --build --scale node=5      then http://127.0.0.1:7000
+#   docker compose -p aethel-demo -f docker-compose.yml -f compose/demo.yml up --build --scale node=5
 #
-# Without a registry: run scripts/bootstrap/base-image.sh, set AETHEL_BASE_IMAGE=aethel/base:24, and add
-# -f scripts/bootstrap/airgapped.yml.
+# Then open http://127.0.0.1:7000.
+# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
 #
 # The control service holds the Docker engine's socket, which is as good as root on this machine. It kills and freezes
 # the nodes' containers and puts a side container with NET_ADMIN beside each. Use it for demonstrations on your own

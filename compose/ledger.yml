@@ -1,10 +1,10 @@
 # The ledger (ledger/README.md) on five or more replicas: north on the first two, south on the next two.
 #
-#   docker compose -f docker-compose.yml -f compose/ledger.yml up --build --scale node=5
+#   docker compose -p aethel-ledger -f docker-compose.yml -f compose/ledger.yml up --build --scale node=5
 #
 # The sites answer at 127.0.0.1:8100 and :8101 (LEDGER_NORTH_PORT, LEDGER_SOUTH_PORT). This prints their token:
 #
-#   docker compose -f docker-compose.yml -f compose/ledger.yml exec north cat /ledger/token
+#   docker compose -p aethel-ledger exec north cat /ledger/token
 #
 # Both sites share one volume with both keys. Sites that do not trust each other keep their keys apart.
 # Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.

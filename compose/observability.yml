@@ -1,12 +1,11 @@
 # Metrics and alerts beside the nodes:
 #
-#   docker compose -f docker-compose.yml -f compose/observability.yml up --build --scale node=5
+#   compose/enable.sh observability && docker compose up -d --scale node=5
 #
 #   http://127.0.0.1:9090   Prometheus, with the alerts of compose/observability/alerts.yml
 #   http://127.0.0.1:9093   Alertmanager: who is told what (compose/observability/alertmanager.yml)
 #
-# Without a registry: run scripts/bootstrap/base-image.sh, set AETHEL_BASE_IMAGE=aethel/base:24, and add
-# -f scripts/bootstrap/airgapped.yml.
+# Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
 # Grafana shows compose/observability/dashboard.json (docs/how-to/monitor.md, "Alerts").
 x-watcher: &watcher
   image: aethel/watch:${AETHEL_TAG:-dev}

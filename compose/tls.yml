@@ -1,7 +1,7 @@
 # TLS for the API, with a private authority (docs/how-to/secure.md, "TLS"):
 #
-#   docker compose -f docker-compose.yml -f compose/tls.yml up --build --scale node=5
-#   docker compose exec node cat /run/aethel/ca.pem > ca.pem
+#   compose/enable.sh tls && docker compose up -d --wait --scale node=5
+#   docker compose exec -T node cat /run/aethel/ca.pem > ca.pem
 #
 # Each `up` gives the nodes a new certificate for a year. The authority stays, in a volume that no node mounts.
 services:

@@ -247,6 +247,7 @@ function healthy(clock: HandClock) {
     settings: { config: { certificates: [] }, unapplied: [] },
     incidents: new Incidents(clock),
     setAside: [],
+    lostProtections: always<string[]>([]),
     stateWatch: {},
     leaving: {},
     reserve: {},

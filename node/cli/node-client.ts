@@ -142,7 +142,7 @@ export class NodeClient {
     if (this.#tls?.cert === undefined || !['ECONNRESET', 'EPIPE'].includes(code))
       return this.#unreachable(error);
     return this.#unreachable(
-      `${messageOf(error)}; the client certificate may have expired, or be from another authority`,
+      `${messageOf(error)}; is the client certificate expired, or from another authority?`,
     );
   }
 

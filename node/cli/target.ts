@@ -1,6 +1,6 @@
 /**
- * Which node a command asks, and with which credentials. Without `--at` it is the node that the settings here describe, so
- * that `docker compose exec node aethel status` asks the container's own node.
+ * Which node a command asks, and with which credentials. Without `--at` it is the node that the settings here
+ * describe, so that `docker compose exec node aethel status` asks the container's own node.
  *
  * A token is never an argument, because every user of the machine can read the arguments of all processes.
  */

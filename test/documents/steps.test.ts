@@ -30,7 +30,10 @@ it.each([
 
 it('finds the same commands and output in both languages of the README', () => {
   const [english, portuguese] = ['README.md', 'LEIA-ME.md'].map((page) =>
-    stepsOf(readFileSync(page, 'utf8').replaceAll(/ +# .*/g, '')),
+    stepsOf(readFileSync(page, 'utf8').replaceAll(/ +# .*/g, '')).map(({ script, expected }) => [
+      script,
+      expected,
+    ]),
   );
   expect(english?.length).toBeGreaterThan(4);
   expect(portuguese).toEqual(english);

@@ -1,45 +1,42 @@
 /**
  * Follows a page as a reader would. The language of a fenced block says what to do with it:
  *
- *   sh       Run it. If it says "Ctrl-C", interrupt it once it has printed its text.
+ *   sh       Run it. If it or its opening line says "Ctrl-C", interrupt it once it has printed its text.
  *   text     The block before it must print each of these lines. `…` stands for anything.
  *   others   Save it, if its first line is a comment with a file name.
  *
  * Any other block is an error, so that no command is skipped unnoticed.
  */
 import path from 'node:path';
+import { blocksOf } from '../support/fenced-blocks.ts';
 import type { Terminal } from '../support/terminal.ts';
 
-const BLOCK = /^ *```(.*)\n([^]*?)^ *```/gm;
-const FILE_NAME = /^(?:#|\/\/) ([\w./-]+\.\w+)\n/;
-
 export interface Step {
+  readonly section: string;
   readonly script: string;
+  readonly needsInterrupt: boolean;
   readonly expected: string[];
 }
 
 export function stepsOf(markdown: string): readonly Step[] {
   const steps: Step[] = [];
-  for (const [block, language, body = ''] of markdown.matchAll(BLOCK)) {
+  for (const { section, language, remark, body, file } of blocksOf(markdown)) {
     const previous = steps.at(-1);
-    const file = FILE_NAME.exec(body)?.[1];
-    if (language === 'sh') steps.push({ script: body, expected: [] });
+    const step = { section, needsInterrupt: false, expected: [] };
+    if (language === 'sh')
+      steps.push({ ...step, script: body, needsInterrupt: (remark + body).includes('Ctrl-C') });
     else if (language === 'text' && previous) previous.expected.push(...body.trimEnd().split('\n'));
-    else if (file === undefined) throw new Error(`neither a command, its output nor a file:\n${block}`);
-    else
-      steps.push({
-        script: `mkdir -p ${path.dirname(file)}; cat >${file} <<'EOF'\n${body}EOF`,
-        expected: [],
-      });
+    else if (file === undefined) throw new Error(`neither a command, its output nor a file:\n${body}`);
+    else steps.push({ ...step, script: `mkdir -p ${path.dirname(file)}; cat >${file} <<'EOF'\n${body}EOF` });
   }
   return steps;
 }
 
 /** @throws if a command fails, or does not print what the page says */
-export async function follow({ script, expected }: Step, terminal: Terminal): Promise<void> {
+export async function follow({ script, needsInterrupt, expected }: Step, terminal: Terminal): Promise<void> {
   const missing = (output: string): readonly string[] =>
     expected.filter((line) => !patternOf(line).test(output));
-  if (script.includes('Ctrl-C')) {
+  if (needsInterrupt) {
     if (expected.length === 0) throw new Error(`the page does not say what this prints: ${script}`);
     await terminal.start(script, (output) => missing(output).length === 0);
     return terminal.interrupt();

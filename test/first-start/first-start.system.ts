@@ -5,9 +5,11 @@ import type { Terminal } from '../support/terminal.ts';
 
 /** A write is acknowledged before the other nodes have it. */
 const GET = `timeout 60 sh -c 'until docker compose exec --index 2 node aethel get hello; do sleep 0.2; done'`;
-const OVERLAYS = globSync('{compose,scripts/bootstrap}/*.yml').filter((file) => !file.includes('stack'));
+const OVERLAYS = globSync('compose/*.yml').filter((file) => !file.includes('stack'));
+/** `observability-tls.yml` builds on other overlays. */
+const ALONE = OVERLAYS.filter((file) => !file.endsWith('-tls.yml'));
 const PROJECTS = [
-  ...[[], ...OVERLAYS.map((file) => [file]), OVERLAYS].map((some) => ['docker-compose.yml', ...some]),
+  ...[[], ...ALONE.map((file) => [file]), OVERLAYS].map((some) => ['docker-compose.yml', ...some]),
   ...globSync('{.,test}/targets/*/compose.yml').map((file) => [file]),
 ].map((files) => `-f ${files.join(' -f ')}`);
 
@@ -47,7 +49,7 @@ describe.each(['current', 'oldest', 'installed'] as const)('the %s Compose', (ve
   });
 
   it.each(PROJECTS)('builds each image once, and pulls none of them: %s', async (files) => {
-    await terminal.run(`docker compose ${files} config --format json >~/config.json`);
+    await terminal.run(`AETHEL_OPERATOR_KEY=any docker compose ${files} config --format json >~/config.json`);
     const config = await terminal.run('cat ~/config.json');
     const services = Object.values((JSON.parse(config) as { services: Record<string, Service> }).services);
     const built = services.flatMap(({ image, build }) => (build === undefined ? [] : (image ?? [])));

@@ -13,11 +13,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import manifest from '../../package.json' with { type: 'json' };
+import { blocksOf } from '../support/fenced-blocks.ts';
 
 const TOOLS = ['jest', 'typescript', 'testcontainers', '@types/jest', '@types/node'] as const;
 const VITEST = 'vitest@5.1.2';
-/** An example is a block whose first line is a comment with the name of its file. */
-const EXAMPLE = /^```\w+\n((?:#|\/\/) ([\w.]+)\n.*?)^```/gms;
 const NOBODY = 65_534;
 const IS_ROOT = process.getuid?.() === 0;
 
@@ -46,9 +45,8 @@ export class Project {
     await this.succeeds('mkdir cjs esm broken');
     this.write('cjs/package.json', '{ "type": "commonjs" }');
     this.write('esm/package.json', '{ "type": "module" }');
-    for (const [, source = '', name = ''] of this.read('node_modules/aethel-chaos/README.md').matchAll(
-      EXAMPLE,
-    )) {
+    for (const { body: source, file: name } of blocksOf(this.read('node_modules/aethel-chaos/README.md'))) {
+      if (name === undefined) continue;
       const folders = name.endsWith('.ts')
         ? ['esm', ...(source.includes('vitest') ? [] : ['cjs'])]
         : ['.', 'broken'];

@@ -1,4 +1,4 @@
-/** A directory with the compose files, as a user has it after `git clone`, and the cluster that compose makes of it. */
+/** A directory with the compose file, as a user has it after `git clone`, and the cluster that compose makes of it. */
 import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
 import path from 'node:path';
@@ -15,7 +15,7 @@ export interface Replica {
   readonly status: StatusResponse;
 }
 
-const FILES = ['docker-compose.yml', 'scripts/bootstrap/airgapped.yml'];
+const FILE = 'docker-compose.yml';
 const PORTS = 8;
 const ANSWER_BUDGET_MS = 90_000;
 const LOOK_EVERY_MS = 200;
@@ -45,7 +45,7 @@ export class Checkout {
 
   /** @throws if the compose file names its project, because two checkouts would then be one */
   async open(): Promise<void> {
-    for (const file of FILES) cpSync(path.join(CHECKOUT, file), path.join(this.#directory, file));
+    cpSync(path.join(CHECKOUT, FILE), path.join(this.#directory, FILE));
     this.#cleanUp = deferCleanUp(CLEAN_UP, this.project, this.#directory, this.#ownImage);
     expect(JSON.parse(await this.compose('config', '--format', 'json'))).toMatchObject({
       name: this.project,
@@ -57,8 +57,7 @@ export class Checkout {
   }
 
   compose(...args: readonly string[]): Promise<string> {
-    const files = FILES.flatMap((file) => ['-f', file]);
-    return docker(['compose', ...files, ...args], { cwd: this.#directory, env: this.#env });
+    return docker(['compose', ...args], { cwd: this.#directory, env: this.#env });
   }
 
   up(replicas?: number): Promise<string> {

@@ -8,18 +8,21 @@ import { Terminal } from './terminal.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** @returns a terminal in the clone, which includes uncommitted changes of tracked files */
+/** @returns a terminal in the clone */
 export function openNewMachine(compose: keyof typeof COMPOSE_VERSIONS | 'installed'): Terminal {
+  const { home, cwd, env } = newClone('aethel-lattice');
+  if (compose !== 'installed') installCompose(COMPOSE_VERSIONS[compose], path.join(home, '.docker'));
+  return new Terminal(path.join(ROOT, 'test/support/new-engine.sh'), { cwd, env });
+}
+
+/** A clone in an empty home, and the environment of its user. It includes uncommitted changes of tracked files. */
+export function newClone(name: string) {
   const home = newDirectory();
-  const cwd = path.join(home, 'aethel-lattice');
+  const cwd = path.join(home, name);
   execFileSync('git', ['clone', '--quiet', ROOT, cwd]);
   const changes = execFileSync('git', ['diff', '--binary', 'HEAD'], { cwd: ROOT, maxBuffer: Infinity });
   execFileSync('git', ['apply', '--allow-empty'], { cwd, input: changes });
-  if (compose !== 'installed') installCompose(COMPOSE_VERSIONS[compose], path.join(home, '.docker'));
   const { PATH = '', NODE_EXTRA_CA_CERTS, TMPDIR } = process.env;
   const programs = PATH.split(':').filter((folder) => !folder.includes('node_modules'));
-  return new Terminal(path.join(ROOT, 'test/support/new-engine.sh'), {
-    cwd,
-    env: { HOME: home, PATH: programs.join(':'), NODE_EXTRA_CA_CERTS, TMPDIR },
-  });
+  return { home, cwd, env: { HOME: home, PATH: programs.join(':'), NODE_EXTRA_CA_CERTS, TMPDIR } };
 }

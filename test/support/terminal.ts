@@ -15,12 +15,18 @@ export class Terminal {
   readonly #directory = newDirectory();
   readonly #shell: ChildProcessWithoutNullStreams;
   readonly #stderr: Promise<string>;
+  readonly #commandMsMax: number;
   #typed = 0;
   /** The shell prints one byte for each command that has succeeded. */
   #succeeded = 0;
 
   /** @param wrapper a program that runs its arguments */
-  constructor(wrapper: string, options: { readonly cwd: string; readonly env: NodeJS.ProcessEnv }) {
+  constructor(
+    wrapper: string,
+    options: { readonly cwd: string; readonly env: NodeJS.ProcessEnv },
+    commandMsMax = COMMAND_MS_MAX,
+  ) {
+    this.#commandMsMax = commandMsMax;
     this.#shell = spawn(wrapper, ['bash', '--norc', '-euo', 'pipefail'], options);
     this.#shell.stdout.on('data', (bytes: Buffer) => (this.#succeeded += bytes.length));
     // `#until` reports a shell that has ended.
@@ -73,7 +79,7 @@ export class Terminal {
       async () => ((await isDone()) ? 'done' : (this.#shell.exitCode ?? this.#shell.signalCode)),
       {
         everyMs: 200,
-        budgetMs: COMMAND_MS_MAX,
+        budgetMs: this.#commandMsMax,
       },
     );
     if (outcome === 'done') return read(log);
