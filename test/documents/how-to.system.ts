@@ -21,7 +21,7 @@ import { follow, stepsOf } from './steps.ts';
 type Guide = (typeof GUIDES)[number];
 
 /** The first command builds the image. */
-const COMMAND_MS = 100_000;
+const COMMAND_MS = 300_000;
 const OUTCOME_MS = 60_000;
 const PROJECT = `aethel-how-to-${randomBytes(3).toString('hex')}`;
 const CLEAN_UP = `docker compose -p "$1" down --volumes --remove-orphans --timeout 0; status=$?
