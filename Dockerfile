@@ -43,12 +43,12 @@ ENV NODE_ENV=production \
 EXPOSE 8000 9000
 USER 1000:1000
 STOPSIGNAL SIGTERM
-# A node that has started answers 200, or 401 where reads need a token. A check costs 20 ms of a core. Most of that is
+# This page needs no token, and answers 200 once the node has started. A check costs 20 ms of a core. Most of that is
 # the engine starting a process in the container, so checks are rare.
 HEALTHCHECK --interval=30s --timeout=3s --start-period=20s --retries=3 \
   CMD ["bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/$AETHEL_HTTP_PORT \
-    && printf 'GET /api/lattice/p2p/status HTTP/1.0\\r\\n\\r\\n' >&3 \
-    && read -r line <&3 && [[ $line =~ ' 200 '|' 401 ' ]]"]
+    && printf 'GET /problems/starting HTTP/1.0\\r\\n\\r\\n' >&3 \
+    && read -r line <&3 && [[ $line =~ ' 200 ' ]]"]
 # --min-semi-space-size: V8's young generation starts at 1 MB, and is then collected five times as often while a node
 #   starts and links. For each of twenty nodes on two cores that cost 5.3 s of processor time instead of 1.0.
 #   NODE_OPTIONS does not accept this option.

@@ -61,7 +61,7 @@ services:
             exec 3<>/dev/tcp/127.0.0.1/8000 && printf 'GET %s HTTP/1.0\r\n\r\n' "$$1" >&3 &&
               read -r line <&3 && [[ $$line =~ \ ($$2)\  ]]
           }
-          answers /api/lattice/p2p/status '200|401' || exit 1
+          answers /problems/starting 200 || exit 1
           [[ -e /tmp/joined ]] && exit 0
           answers /ready 200 || ! timeout 2 getent ahostsv4 "$$AETHEL_DISCOVERY_DNS" || exit 1
           : > /tmp/joined

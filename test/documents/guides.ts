@@ -19,6 +19,8 @@ export const BEFORE: Readonly<Record<string, string>> = {
     (docker compose exec --index 6 node aethel health || true) | grep 'has not admitted it'`,
   'Restore after losing everything': 'docker compose down --volumes',
   'Undo wrong writes': 'docker compose exec node aethel put hello wrong -w all',
+  // Warnings about the steps before end by themselves.
+  'Monitor a cluster': 'until docker compose exec node aethel doctor; do sleep 1; done',
   // Each store loses another page.
   Salvage: `seq ${VALUES} | jq -c '{key: "bulk/\\(.)", value: ("value-\\(.)-" + "x" * 100)}' |
       docker compose exec -T node aethel import -
@@ -32,7 +34,11 @@ export const BEFORE: Readonly<Record<string, string>> = {
 export const AFTER: Readonly<Record<string, string>> = {
   Upgrades: `images=$(docker inspect -f 'LABEL build={{.Config.Labels.build}}' $(docker compose ps -q node) | uniq)
     test "$images" = "$(tail -n 1 Dockerfile)"`,
-  'Who may use the API': 'docker compose exec node aethel token list | grep "no tokens"',
+  'Who may use the API': `docker compose exec node aethel token list | grep 'no tokens'
+    # The image's health check is no refused client.
+    curl -sf -H "authorization: Bearer $(docker compose exec node aethel token show)" \\
+      "$(docker compose port node 8000)/metrics" > ~/metrics
+    [ -z "$(grep 'problem="unauthorized"} [1-9]' ~/metrics)" ]`,
   'Changing the cluster key': untilAll(
     `[ $(docker compose logs --index $i node | grep -c 'cluster keys have changed') = 3 ]`,
   ),

@@ -23,6 +23,8 @@ type Guide = (typeof GUIDES)[number];
 /** The first command builds the image. */
 const COMMAND_MS = 300_000;
 const OUTCOME_MS = 60_000;
+/** These warnings outlast their cause: a node before its admission, or a busy machine. */
+const PASSING = new Set(['refused_members', 'slow_disk']);
 const PROJECT = `aethel-how-to-${randomBytes(3).toString('hex')}`;
 const CLEAN_UP = `docker compose -p "$1" down --volumes --remove-orphans --timeout 0; status=$?
 docker rmi "aethel/node:$1" "aethel/watch:$1"; exit $status`;
@@ -106,7 +108,8 @@ async function expectCluster(terminal: Terminal, isSecured: boolean): Promise<vo
     const client = isSecured ? secure(tlsOf(`${cwd}/.aethel/admin.pem`)) : new NodeClient(plain.url, token);
     await eventually(async () => {
       const { conditions = [], members } = await statusOf(client);
-      expect({ conditions, members }).toMatchObject({ conditions: [], members: { counted: REPLICAS } });
+      expect(conditions.filter(({ name }) => !PASSING.has(name))).toEqual([]);
+      expect(members?.counted).toBe(REPLICAS);
       expect((await client.ask('/api/lattice/state/hello')).text).toContain('"value":"world"');
     });
     const read = (from: NodeClient) => from.ask('/api/lattice/state/hello');
