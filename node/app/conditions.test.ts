@@ -18,12 +18,13 @@ type Parts = ReturnType<typeof healthy>;
 
 const PEER = 'peer' as NodeId;
 const DAY_MS = 86_400_000;
+const STARTED_AT = Date.now();
 const set = Object.assign;
 const failing = (part: keyof Parts) => (parts: Parts) => set(parts[part], { failure: 'EIO' });
 const members = (report: object) => (parts: Parts) => set(parts.core.members(), report);
 const certificate = (leftMs: number) => (parts: Parts) =>
   set(parts.settings.config, {
-    certificates: [{ subject: 'CN=a', fromMs: 0, untilMs: Date.now() + leftMs }],
+    certificates: [{ subject: 'CN=a', fromMs: 0, untilMs: STARTED_AT + leftMs }],
   });
 const refused = (what: 'peer' | 'record' | 'message', peer: NodeId | null) => (parts: Parts) =>
   parts.incidents.observe({ type: 'refused', lung: 'http', what, peer, reason: 'why' });
@@ -48,7 +49,7 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   threads: failing('verifier'),
   certificate_expiring: certificate(1.5 * DAY_MS),
   certificate_invalid: certificate(-DAY_MS),
-  lost_protection: (parts) => parts.lostProtections().push('TLS'),
+  lost_protection: ({ lostProtections }) => set(lostProtections(), ['TLS']),
   reload: failing('settings'),
   second_lung: ({ lungs: { http } }) => set(http, { answering: [] }),
   discovery: failing('discovery'),

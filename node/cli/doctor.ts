@@ -41,11 +41,10 @@ export const DOCTOR: Command = {
   asksNode: true,
   help:
     'Checks settings, the node, its members over both lungs, clocks, versions and room. Exits with 7 if it finds a ' +
-    'problem. With --at, it skips the settings.',
+    'problem.',
   examples: ['docker compose exec node aethel doctor'],
   run: async ({ node, value, say }) => {
-    // An operator's own machine has no settings for a node.
-    const findings = await examine(node, value('at') === undefined ? ofSettings() : []);
+    const findings = await examine(node, ofSettings(value('at') !== undefined));
     const lines = findings.map(
       ({ isFine, about, text, advice }) =>
         `${isFine ? 'ok     ' : 'PROBLEM'}  ${about}: ${text}${advice === null ? '' : `\n         -> ${advice}`}`,
@@ -74,8 +73,10 @@ async function examine(nodeOf: () => NodeClient, settings: readonly Finding[]): 
   return [...settings, ...ofNode(status), ...ofMembers(status), ...ofOthers(answering), ...ofDisk()];
 }
 
-function ofSettings(): readonly Finding[] {
-  const { problems, warnings } = inspectConfig(process.env, disk);
+function ofSettings(isRemote: boolean): readonly Finding[] {
+  const { problems, warnings, secrets, clusterKeyFile } = inspectConfig(process.env, disk);
+  // An operator's own machine has no cluster key, and runs no node.
+  if (isRemote && clusterKeyFile === null && !secrets.has('AETHEL_CLUSTER_KEY')) return [];
   const toFinding =
     (isFine: boolean) =>
     (problem: (typeof problems)[number]): Finding => ({
