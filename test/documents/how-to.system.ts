@@ -22,7 +22,8 @@ type Guide = (typeof GUIDES)[number];
 
 /** The first command builds the image. */
 const COMMAND_MS = 300_000;
-const OUTCOME_MS = 60_000;
+/** A warning about a refusal ends 75 s after it. */
+const OUTCOME_MS = 120_000;
 /** These warnings outlast their cause: a node before its admission, or a busy machine. */
 const PASSING = new Set(['refused_members', 'slow_disk']);
 const PROJECT = `aethel-how-to-${randomBytes(3).toString('hex')}`;
