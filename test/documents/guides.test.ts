@@ -67,7 +67,8 @@ function checkout(files: Readonly<Record<string, string>>) {
   return {
     cwd,
     env,
-    enable: (...names: readonly string[]) => spawnSync('compose/enable.sh', names, { cwd, env }).status,
+    enable: (...names: readonly string[]) =>
+      spawnSync(`${cwd}/compose/enable.sh`, names, { cwd, env }).status,
   };
 }
 
