@@ -95,7 +95,10 @@ function reasonsOf({ config, core, driver, loss, leaving, stateWatch }: CheckedP
       find: () =>
         leaving.isUnderWay
           ? 'members: this node is leaving the cluster'
-          : !core.members().isMember && 'members: the operator has revoked this node, or has not admitted it',
+          : // A lost store has lost the admissions too.
+            !core.isHealing &&
+            !core.members().isMember &&
+            'members: the operator has revoked this node, or has not admitted it',
       remedy: 'Use another node, or admit this one: aethel member admit ID --operator DIR.',
     },
     {
@@ -167,7 +170,7 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
         const files = core.isHealing ? [] : parts.setAside.filter((file) => existsSync(file));
         return files.length > 0 && `writes that no other member had may be left in ${files.join(', ')}`;
       },
-      remedy: `To get them back: ${SALVAGE}. Otherwise delete the file.`,
+      remedy: `Delete the file if you have salvaged it, or do not need them. To get them back: ${SALVAGE}.`,
     },
     {
       name: 'member_healing',
@@ -324,6 +327,7 @@ function refusalsOf({ core, incidents }: CheckedParts): readonly Check[] {
         const { peer = null, detail } = incidents.last('outsider') ?? {};
         return (
           peer !== null &&
+          !core.isHealing &&
           !core.counting().includes(peer) &&
           prefixed('a node is refused as a member', detail)
         );

@@ -114,8 +114,7 @@ describe('a ledger that has lost its past', () => {
     lattice = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
     other = await Ledger.start({ cluster, sites: TWO_SITES, issued: { ana: 1_000, bia: 1_000 } });
     [first, second] = other.processes as [LedgerProcess, LedgerProcess];
-    const genesis = Genesis.parse(JSON.parse(readFileSync(join(other.directory, 'genesis.json'), 'utf8')));
-    prefix = `ledger/${new Keys(genesis).genesisHash.slice(0, 16)}/north/`;
+    prefix = `${prefixOf(other)}/north/`;
     for (const [i, amount] of [496, 1, 1, 1, 1].entries())
       expect((await first.pay(transfer(`north.${i + 1}`, amount), WAIT_MS)).outcome).toBe('settled');
     await until(async () => (await second.report())?.accounts[0]?.balance === 500);
@@ -242,14 +241,17 @@ it('pauses an idle site that reaches none of its nodes', async () => {
 
 it('stops a site whose next slot holds something else, and says so', async () => {
   const lattice = new LatticeClient({ endpoints: cluster.nodes[2]?.url ?? '' });
-  const keys = [];
-  for await (const key of lattice.keys({ prefix: 'ledger/' })) keys.push(key);
   const sequence = ((await south.report())?.sites[1]?.sequence ?? 0) + 1;
-  await lattice.put(`ledger/${keys[0]?.split('/')[1]}/south/${String(sequence).padStart(12, '0')}`, 'rival');
+  await lattice.put(`${prefixOf(ledger)}/south/${String(sequence).padStart(12, '0')}`, 'rival');
   expect((await south.pay(transfer('south.3', 1), 500)).outcome).toBe('pending');
   await until(async () => (await south.report())?.status === 'forked');
 }, 60_000);
 
 async function until(holds: () => Promise<boolean>): Promise<void> {
   expect(await poll(async () => (await holds()) || null, { everyMs: 100, budgetMs: WAIT_MS })).toBe(true);
+}
+
+function prefixOf({ directory }: Ledger): string {
+  const genesis = Genesis.parse(JSON.parse(readFileSync(join(directory, 'genesis.json'), 'utf8')));
+  return `ledger/${new Keys(genesis).genesisHash.slice(0, 16)}`;
 }
