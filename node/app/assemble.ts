@@ -40,7 +40,7 @@ import { Leaving } from '../runtime/leaving.ts';
 import { Lifecycle } from '../runtime/lifecycle.ts';
 import { VERIFICATION_DEFAULTS } from '../runtime/verification.ts';
 import { VERIFYING_DEFAULTS, VerifyingThreads } from '../signing/verifying-threads.ts';
-import { removeLoss } from '../storage/state-directory.ts';
+import { markJoined, removeLoss } from '../storage/state-directory.ts';
 
 /**
  * Time in which a stopping node may finish acknowledged work, in ms. The contract allows five seconds for the whole
@@ -90,6 +90,7 @@ export async function assembleNode(config: Config, host: NodeHost): Promise<Asse
 function connect(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
   const { logger, server, settings, end } = host;
   const { config, identity, storage, stateWatch, core, reserve, loss } = state;
+  let { isJoining } = state;
   const metrics = new NodeMetrics({
     status: () => api.status(),
     checks: () => conditions.checks,
@@ -140,7 +141,12 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       emit,
       crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
-      stepped: (seconds) => metrics.observeStep(seconds),
+      stepped: (seconds) => {
+        metrics.observeStep(seconds);
+        if (!isJoining || core.initialSync !== 'done') return;
+        isJoining = false;
+        void markJoined(config.stateDir);
+      },
       onFlushed: (seconds) => {
         metrics.observeFlush(seconds);
         incidents.observeFlush(seconds);
@@ -241,6 +247,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       p2p,
       lookups,
       loss,
+      isJoining,
       // A healing node signs nothing.
       reachable: () => (core.isHealing ? 0 : core.members().reachable),
       watches: [stateWatch, conditions, addresses, ...secretWatches],

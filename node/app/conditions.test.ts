@@ -14,7 +14,6 @@ import type { NodeId } from '../protocol/ids.ts';
 import { BatchThread } from '../signing/batch-thread.ts';
 import { checksOf, type CheckedParts } from './conditions.ts';
 
-const NOW = Date.now();
 type Parts = ReturnType<typeof healthy>;
 
 const PEER = 'peer' as NodeId;

@@ -46,6 +46,8 @@ export interface OpenState {
   readonly core: Core;
   /** the loss that is open at the start */
   readonly loss: StoredLoss | null;
+  /** the node has never caught up */
+  readonly isJoining: boolean;
   /** the damaged files that were set aside, now or earlier */
   readonly setAside: readonly string[];
 }
@@ -53,9 +55,9 @@ export interface OpenState {
 /** @throws StartError, and the system's own errors */
 export async function openState(given: Config, logger: Logger): Promise<OpenState> {
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
-  const { config, slot } = await lockDirectory(given, logger);
+  const { config, slot } = await acquireDirectory(given, logger);
   const { stateDir } = config;
-  const { hadStore, hadIdentity, acceptsLoss } = inspectStateDirectory(stateDir);
+  const { hadStore, hadIdentity, isJoining, acceptsLoss } = inspectStateDirectory(stateDir);
   // The members may return the lost records, or the operator has given them up.
   const maySetAside = !isAlone(config) || acceptsLoss;
   const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
@@ -68,7 +70,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     logger.error('the store was damaged', { tag: 'STARTUP', detail: repair });
   try {
     const ground = { stateDir, storage, logger };
-    mark(ground);
+    mark(ground, !hadIdentity);
     const reserve: DiskReserve = new DiskReserve({
       space: () => storage.space(),
       howToFreeSpace: () => core.howToFreeSpace(),
@@ -98,7 +100,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     const setAside = setAsideIn(join(stateDir, STORE_DIR));
     const files = [resolve(stateDir, IDENTITY_FILE), storage.file];
     const stateWatch = new StateWatch({ clock: systemClock, logger }, files);
-    return { config, slot, identity, storage, reserve, stateWatch, core, loss, setAside };
+    return { config, slot, identity, storage, reserve, stateWatch, core, loss, isJoining, setAside };
   } catch (error) {
     await storage.close();
     throw error;
@@ -120,7 +122,7 @@ export function isAlone({ latticeNodes, p2p, discoveryDns }: Config): boolean {
 }
 
 /** Replicas that share a volume each take one slot of it and hold it until they exit. */
-async function lockDirectory(
+async function acquireDirectory(
   config: Config,
   logger: Logger,
 ): Promise<{ readonly config: Config; readonly slot: number | null }> {
@@ -145,9 +147,9 @@ interface Ground {
  * The mark tells later starts that a store belongs in this directory. A new store must be marked. An existing store is
  * used even if marking fails, because its disk may be full.
  */
-function mark({ stateDir, storage, logger }: Ground): void {
+function mark({ stateDir, storage, logger }: Ground, isFirstStart: boolean): void {
   try {
-    markStore(stateDir);
+    markStore(stateDir, isFirstStart);
   } catch (error) {
     if (storage.load().meta === null) throw error;
     logger.warn('the file store.made could not be written; a later loss of the store would go unnoticed', {

@@ -6,6 +6,7 @@ import { Salvage } from '../backup/salvage.ts';
 import { StoreFile } from '../backup/store-file.ts';
 import { CommandError, EXIT } from '../errors.ts';
 import { CodecError } from '../protocol/codec.ts';
+import { isLocked } from '../storage/directory-lock.ts';
 import { flushDirectory } from '../system/files.ts';
 import type { Call, Command } from './command.ts';
 import { shown } from './entries.ts';
@@ -45,6 +46,9 @@ async function salvage(call: Call): Promise<undefined> {
   const merged = new Salvage();
   const stores: StoreFile[] = [];
   for (const path of (args.length > 0 ? args : [ownDirectory()]).flatMap(filesOf)) {
+    // Pages change under the reader while a node runs, and would be reported as damaged.
+    if (isLocked(dirname(path)))
+      throw new CommandError(`a node is using ${dirname(path)}; stop it first`, EXIT.store);
     const file = new StoreFile(path);
     warn(`reading ${path} (${file.bytes} bytes)`);
     if (file.read(0, BACKUP_START.length).toString('latin1') === BACKUP_START) await addBackup(merged, path);

@@ -167,8 +167,8 @@ export class Core implements ReadView {
     }
   }
 
-  #start({ loss }: Of<'start'>): void {
-    this.#initialSync.start(loss);
+  #start({ loss, isJoining }: Of<'start'>): void {
+    this.#initialSync.start(loss, isJoining);
     this.#mode.start();
     this.#announced.root = this.#replica.root();
     this.#contact.cadence.start();

@@ -157,7 +157,8 @@ export interface Loss {
 
 export type Input =
   /** always the first input; `loss`: what the store lost, null: nothing */
-  | { readonly type: 'start'; readonly loss: Loss | null }
+  /** `isJoining`: the node has never caught up, so the values that it has do not show that it knows the cluster */
+  | { readonly type: 'start'; readonly loss: Loss | null; readonly isJoining?: boolean }
   | { readonly type: 'timer'; readonly timer: TimerName }
   | { readonly type: 'lung'; readonly lung: LungName; readonly state: 'up' | 'down'; readonly reason: string }
   | {

@@ -30,6 +30,7 @@ export interface LifecycleModules {
   readonly p2p: Lung | null;
   readonly lookups: readonly { readonly stop: () => void }[];
   readonly loss: Loss | null;
+  readonly isJoining?: boolean;
   /** members that would answer now, this node included */
   readonly reachable: () => number;
   /** poll the state directory, the files with secrets, the members' addresses and the node's conditions */
@@ -70,9 +71,9 @@ export class Lifecycle {
 
   /** Resolves when both lungs have started or failed. */
   async start(): Promise<void> {
-    const { driver, intake, server, http, p2p, discovery, loss, watches } = this.#modules;
+    const { driver, intake, server, http, p2p, discovery, loss, isJoining = false, watches } = this.#modules;
     const { peerId, httpPeers, discoveryName } = this.#options;
-    driver.dispatch({ type: 'start', loss });
+    driver.dispatch({ type: 'start', loss, isJoining });
     for (const watch of watches) watch.start();
     this.#say('STARTUP', `HTTP serving on port ${server.serve()}`);
     this.#say('STARTUP', `peer_id: ${peerId}`);

@@ -1,5 +1,5 @@
 /** Keeps a second process out of a store, or out of a state directory whose key is being created. */
-import { mkdirSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { StorageFailedError, StorageLockedError } from '../errors.ts';
 import { tryLock, type Unlock } from '../system/file-lock.ts';
@@ -27,4 +27,14 @@ export function lockDirectory(dir: string): Unlock {
   }
   if (unlock === null) throw new StorageLockedError({ dir });
   return unlock;
+}
+
+/** Whether a running process holds the lock. False where that cannot be tested, as on a read-only copy. */
+export function isLocked(dir: string): boolean {
+  try {
+    if (existsSync(join(dir, LOCK_FILE))) lockDirectory(dir)();
+    return false;
+  } catch (error) {
+    return error instanceof StorageLockedError;
+  }
 }

@@ -4,6 +4,8 @@
  *
  * The file `store.lost` exists from the moment that a loss is found until a member or the operator ends it. For that,
  * the operator creates the file `accept-loss`. The node then removes it, and keeps `store.lost` under another name.
+ *
+ * The file `joining` exists from a node's first start until it has caught up once.
  */
 import {
   closeSync,
@@ -16,7 +18,7 @@ import {
   rmSync,
   writeSync,
 } from 'node:fs';
-import { rename, writeFile } from 'node:fs/promises';
+import { rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
@@ -31,6 +33,7 @@ export const RESTORE_DRAFT = 'restoring';
 /** The slot of a shared volume that a restore fills. */
 export const RESTORED_SLOT = 'slot-0';
 const LOSS_FILE = 'store.lost';
+const JOINING_FILE = 'joining';
 const MARK_FILE = 'store.made';
 const MARK_TEXT =
   'This directory has a store. The files identity.key and store/data.mdb belong to it.\n' +
@@ -43,6 +46,8 @@ export interface StateDirectory {
   readonly hadStore: boolean;
   /** a key was here, because it is created before the store */
   readonly hadIdentity: boolean;
+  /** the node has never caught up */
+  readonly isJoining: boolean;
   /** the operator accepts the loss */
   readonly acceptsLoss: boolean;
 }
@@ -52,7 +57,8 @@ export function inspectStateDirectory(stateDir: string): StateDirectory {
   const exists = (...path: readonly string[]): boolean => existsSync(join(stateDir, ...path));
   const hadStore = exists(MARK_FILE);
   const hadIdentity = hadStore || exists(STORE_DIR, FILE_NAME);
-  return { hadStore, hadIdentity, acceptsLoss: exists(ACCEPT_LOSS_FILE) };
+  const isJoining = !hadIdentity || exists(JOINING_FILE);
+  return { hadStore, hadIdentity, isJoining, acceptsLoss: exists(ACCEPT_LOSS_FILE) };
 }
 
 /** @throws BackupError if a restore into this directory has begun and not ended: the node would start empty */
@@ -63,9 +69,14 @@ export function assertNoRestore(stateDir: string): void {
 }
 
 /** Writes the mark unless it exists. Durable when it returns. @throws the system's error */
-export function markStore(stateDir: string): void {
-  const file = join(stateDir, MARK_FILE);
-  if (!existsSync(file)) writeWhole(stateDir, MARK_FILE, MARK_TEXT);
+export function markStore(stateDir: string, isFirstStart = false): void {
+  if (isFirstStart) writeWhole(stateDir, JOINING_FILE, '');
+  if (!existsSync(join(stateDir, MARK_FILE))) writeWhole(stateDir, MARK_FILE, MARK_TEXT);
+}
+
+/** Never rejects: a file that stays is removed after the next start. */
+export async function markJoined(stateDir: string): Promise<void> {
+  await rm(join(stateDir, JOINING_FILE), { force: true }).catch(() => undefined);
 }
 
 /** The content of `store.lost`. */

@@ -48,6 +48,7 @@ it('a lone node with a bad page gets back at least 9,900 of 10,000 values', asyn
   expect(await idOf(a)).toBe(id);
   expect((await talk(keyUrl(a.url, 'later'), 'PUT', { value: 1 })).status).toBe(201);
   expect((await aethel(a, 'restore', 'salvaged', '--replace')).stderr).toContain('in use by another process');
+  expect((await aethel(a, 'salvage', '--out', 'again')).stderr).toContain('stop it first');
 }, 240_000);
 
 it('three members with three different bad pages get back all values, and no deleted one', async () => {
@@ -100,8 +101,16 @@ it.each([
     for (const { node } of newcomers) await node.says(/member_healing/, BUDGET_MS);
     for (const { url } of [a, ...newcomers]) expect((await talk(`${url}/ready`)).status).toBe(503);
 
-    // Not even a node that has caught up on its own does.
+    // A write of its own and a restart do not make a new node an old one.
     const b = newcomers[0] ?? a;
+    await fill(b, 1);
+    await stop(b);
+    const restartedAt = b.node.output.length;
+    b.node.start(b.env);
+    await until(async () => /member_healing/.exec(b.node.output.slice(restartedAt)), nodes, BUDGET_MS);
+    expect((await talk(`${b.url}/ready`)).status).toBe(503);
+
+    // Not even a node that has caught up on its own ends the loss.
     await stop(a);
     await serving(b);
     const from = a.node.output.length;

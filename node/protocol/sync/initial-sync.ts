@@ -67,7 +67,7 @@ export class InitialSync {
   readonly #modules: InitialSyncModules;
   readonly #sources = new Map<NodeId, Source>();
   #state: InitialSyncState = 'running';
-  #start = { at: 0, wallMs: 0, isReturning: false, isEmpty: false };
+  #start = { at: 0, wallMs: 0, isReturning: false, isNew: false };
   #loss: Loss | null = null;
   /** when a record from before the start last arrived, and when nobody was last heard; ms, monotonic */
   #fetchedAt = -Infinity;
@@ -94,14 +94,14 @@ export class InitialSync {
     return { isHealing, isCatchingUp: this.#modules.refusals.lacksSpace, isWaiting: false };
   }
 
-  start(loss: Loss | null): void {
+  start(loss: Loss | null, isJoining = false): void {
     const { step, members, replica } = this.#modules;
     this.#loss = loss;
     this.#start = {
       at: step.now,
       wallMs: step.wallMs,
       isReturning: members.size > 0,
-      isEmpty: replica.size() === 0,
+      isNew: isJoining || replica.size() === 0,
     };
     this.update();
   }
@@ -194,8 +194,8 @@ export class InitialSync {
     const { step } = this.#modules;
     const fetched = heard.filter((peer) => this.#isFetched(peer));
     if (fetched.some(({ id }) => this.#sources.get(id)?.hasCaughtUp)) return true;
-    // Empty nodes beside a damaged one are no new cluster.
-    if (this.#start.isEmpty && heard.some(({ id }) => this.#sources.get(id)?.isLostToUs)) return false;
+    // New nodes beside a damaged one are no new cluster.
+    if (this.#start.isNew && heard.some(({ id }) => this.#sources.get(id)?.isLostToUs)) return false;
     const hasAll = fetched.length === heard.length;
     if (!this.#start.isReturning && this.#missesSource()) return false;
     if (hasAll && !this.#isWaiting && !heard.some(({ id }) => this.#sources.get(id)?.isWaiting))
