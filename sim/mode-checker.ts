@@ -6,6 +6,7 @@ import type { Input } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent, LungName } from '../node/protocol/events.ts';
 import type { NodeId } from '../node/protocol/ids.ts';
+import { JUMP_BACKLOG_MS } from '../node/protocol/upkeep/options.ts';
 import type { Host } from './host.ts';
 
 interface Ear {
@@ -22,6 +23,8 @@ interface Ear {
   /** by peer: virtual time of its last clock reading, and of its first since this host's clock was moved */
   readonly clockFrom: Map<NodeId, number>;
   readonly clockFirst: Map<NodeId, number>;
+  /** virtual ms; null: no reading has arrived since the clock was moved */
+  readingsCountFrom: number | null;
   /** since when P2P has been steady: no gap longer than `suspectMs`, and no connection opened or closed */
   p2pSince: number;
   /** since when the mode has been HTTP; null in any other mode */
@@ -69,7 +72,10 @@ export class ModeChecker {
     if (input.type === 'link' && input.lung === 'p2p') ear.p2pSince = ear.scaledMs;
     if (input.type === 'heard' && (input.beacon?.wallMs ?? null) !== null) {
       ear.clockFrom.set(input.peer, now);
-      if (!ear.clockFirst.has(input.peer)) ear.clockFirst.set(input.peer, now);
+      // Readings right after a move may have waited in a socket during a sleep, and prove nothing (ADR 8).
+      ear.readingsCountFrom ??= now + JUMP_BACKLOG_MS;
+      if (now >= ear.readingsCountFrom && !ear.clockFirst.has(input.peer))
+        ear.clockFirst.set(input.peer, now);
     }
     const lung = lungHeard(input);
     if (lung !== null) {
@@ -106,7 +112,9 @@ export class ModeChecker {
   }
 
   clockMoved(host: Host, now: number): void {
-    this.#ear(host, now).clockFirst.clear();
+    const ear = this.#ear(host, now);
+    ear.clockFirst.clear();
+    ear.readingsCountFrom = null;
   }
 
   #awakeSinceStepMs({ lastStepAt }: Ear, now: number): number {
@@ -162,6 +170,7 @@ export class ModeChecker {
       p2pFrom: new Map(),
       clockFrom: new Map(),
       clockFirst: new Map(),
+      readingsCountFrom: 0,
       p2pSince: 0,
       httpSince: null,
     };
