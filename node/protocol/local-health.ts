@@ -19,6 +19,9 @@ const SCORE_MAX = 8;
 /** A guess: on a saturated machine, single timers are on time by chance. */
 const HALF_LIFE_MS = 2_000;
 
+/** The failure detector's windows already allow for timers that are 150 ms late. */
+const ALLOWED_SCORE = 0.75;
+
 /** From this multiplier on, a node saves work: slow heartbeats, and fewer handshakes. Timers are 100 ms late. */
 export const OVERLOADED = 1.5;
 
@@ -39,7 +42,7 @@ export class LocalHealth {
     const runningMs = Math.min(now, Math.max(lastAt, dueAt) + SCORE_MAX * LATE_MS_PER_POINT) - lastAt;
     this.#multiplier = this.multiplierAt(now, dueAt);
     // mutation point: scaled-time
-    this.#scaledNow += Math.max(0, runningMs) / this.#multiplier;
+    this.#scaledNow += Math.max(0, runningMs) / this.dilation;
     this.#lastAt = now;
   }
 
@@ -54,9 +57,14 @@ export class LocalHealth {
     return 1 + Math.min(SCORE_MAX, Math.max(faded, (now - dueAt) / LATE_MS_PER_POINT));
   }
 
+  /** How many ms make one of `scaledNow`: the part of the multiplier that exceeds the usual load. */
+  get dilation(): number {
+    return Math.max(1, this.#multiplier - ALLOWED_SCORE);
+  }
+
   /**
-   * The time since the first step, each part divided by the multiplier of its moment. A timeout on this clock follows
-   * the multiplier while it runs. A stall of any length takes less than 200 ms of it.
+   * The time since the first step, each part divided by the dilation of its moment. A timeout on this clock follows the
+   * multiplier while it runs. A stall of any length takes less than 200 ms of it.
    */
   get scaledNow(): number {
     return this.#scaledNow;

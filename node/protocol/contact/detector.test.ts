@@ -81,17 +81,16 @@ describe('the detector over P2P', () => {
     expect(detector.reached('p2p')).toBe(2);
   });
 
-  it('waits twice as long while its timers are 200 ms late', () => {
+  it.each([
+    { lateMs: 150, suspectAt: 800, deadAt: 1_200 },
+    { lateMs: 350, suspectAt: 1_200, deadAt: 2_000 },
+  ])('waits longer only while its timers are later than usual: %j', ({ lateMs, suspectAt, deadAt }) => {
     const detector = heardAt(0);
-    const seen = Array.from({ length: 10 }, (_, turn) => {
-      const at = 250 * (turn + 1);
-      local.advance(at, at - 200);
-      return detector.sweep().map(({ to }) => ({ at, to }));
+    const seen = [400, 800, 1_200, 1_600, 2_000].flatMap((at) => {
+      local.advance(at, at - lateMs);
+      return detector.sweep().map(({ to }) => [to, at]);
     });
-    expect(seen.flat()).toEqual([
-      { at: 1_250, to: 'suspect' },
-      { at: 2_000, to: 'dead' },
-    ]);
+    expect(Object.fromEntries(seen)).toEqual({ suspect: suspectAt, dead: deadAt });
   });
 
   it('does not accuse a peer of our own stall, but notices its silence afterwards', () => {

@@ -149,7 +149,7 @@ export class FailureDetector {
       if (p2p !== null && isJudged(p2p)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'p2p', p2p));
       if (http !== null && isJudged(http)) nextMs = Math.min(nextMs, this.#doubtMs(peer, 'http', http));
     }
-    return nextMs * this.#local.multiplier;
+    return nextMs * this.#local.dilation;
   }
 
   /** Whether this peer's HTTP evidence must be fresh because gossip does not reach it. */
