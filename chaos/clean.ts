@@ -9,9 +9,7 @@ import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { connectEngine, listLabelled, removeLabelled } from './backends/containers/engine.ts';
 import { PID_SPACE, type Owner } from './backends/pid-space.ts';
-import { unmountDisks } from './backends/processes/disks.ts';
 import { BackendUnavailableError } from './kernel/cluster.ts';
-import { poll } from './kernel/poll.ts';
 import {
   DIRECTORY_PREFIX,
   readRunFile,
@@ -31,8 +29,6 @@ export async function clean(
   say(`${removed} removed, ${left} could not be removed`);
   return left === 0 ? 0 : 3;
 }
-
-const UNMOUNT_BUDGET = { everyMs: 50, budgetMs: 10_000 };
 
 interface Tally {
   readonly removed: number;
@@ -86,13 +82,6 @@ async function cleanProcesses(force: boolean, say: (line: string) => void): Prom
       if (!signalNode(pid, directory, 'SIGKILL')) continue;
       say(`ended process ${pid} of ${name}`);
       removed += 1;
-    }
-    // A killed process holds its files for a moment.
-    const unmounted = await poll(async () => (unmountDisks(directory) === 0 ? true : null), UNMOUNT_BUDGET);
-    if (unmounted === null) {
-      say(`something below ${directory} is still mounted, and in use`);
-      left += 1;
-      continue;
     }
     try {
       say(`removing ${directory}`);

@@ -31,7 +31,7 @@ export async function diagnose(say: (line: string) => void, signal: AbortSignal)
   };
   if (!IS_PACKAGED) {
     report('processes', true, `Node ${process.version}; run with --cluster processes`);
-    tellFaults('processes', await diagnoseProcesses());
+    tellFaults('processes', diagnoseProcesses());
   }
   const engine = await connectEngine().catch((error: unknown) => {
     if (!(error instanceof BackendUnavailableError)) throw error;

@@ -36,7 +36,7 @@ jobs:
       fail-fast: false
       matrix:
         cluster: [containers, processes, simulated]
-        # Only containers can run every scenario: disks of processes need root. The simulator asserts the exact times.
+        # Only containers can run every scenario: processes have no disk faults. The simulator asserts the exact times.
         include:
           - { cluster: processes, skips: --allow-skip power-loss disk-full ledger-power }
           - {

@@ -118,8 +118,8 @@ export class Lab implements AsyncDisposable {
   }
 
   /** Delays their traffic with other nodes, in each direction. */
-  delay(who: Who, by: Duration): Promise<Fault> {
-    return this.inject({ delay: namesOf(who), by });
+  latency(who: Who, by: Duration): Promise<Fault> {
+    return this.inject({ latency: namesOf(who), by });
   }
 
   /** SIGKILL. They start again at the heal. */

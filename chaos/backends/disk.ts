@@ -1,6 +1,6 @@
 /**
  * A disk of the lab: ext4 on a loop device, which can be full or lose its power. Its scripts need root on Linux. They
- * run in a helper container (./containers/disks.ts), or on this machine (./processes/disks.ts).
+ * run in a helper container (./containers/disks.ts).
  *
  * `mount -o loop` sets the device's autoclear flag, so the kernel frees the device with its last mount. No clean-up has
  * to know about it.

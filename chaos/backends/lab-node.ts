@@ -3,10 +3,10 @@
  * own way.
  */
 import type { ClusterNode, NodeState } from '../kernel/cluster.ts';
+import type { Disk } from './disk.ts';
 
 /** `silent`: the connection was accepted and nothing came. `refused`: there was no connection. */
 export type Answer = 'answered' | 'silent' | 'refused';
-import type { Disk } from './disk.ts';
 
 /** What faults of a whole process need. Any container can do this. */
 export interface Process extends Pick<ClusterNode, 'name' | 'state' | 'kill' | 'stop' | 'freeze' | 'thaw'> {
@@ -26,12 +26,18 @@ export interface ProcessStatus {
 }
 
 export interface LabNode extends ClusterNode, Omit<Process, keyof ClusterNode> {
-  /** when its process was created, ms since the epoch */
-  readonly launchedAt: number;
   /** Kills it and starts it again at another address. @returns both addresses */
   startElsewhere(): Promise<{ readonly launchedAt: number; readonly from: string; readonly to: string }>;
   /** Starts this many busy processes where the node runs. */
   hog(count: number): Promise<Hogs>;
+  /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
+  onState(script: string): Promise<string>;
+}
+
+/** A node that can have a clock and a disk of its own. Only containers can. */
+export interface EquippedNode extends LabNode {
+  /** when its process was created, ms since the epoch */
+  readonly launchedAt: number;
   /** Writes the file that tells libfaketime what time it is. Throws FaultError if the node uses the machine's clock. */
   setClock(text: string): Promise<void>;
   /** its own time, now, ms since the epoch; null: it does not answer */
@@ -40,8 +46,6 @@ export interface LabNode extends ClusterNode, Omit<Process, keyof ClusterNode> {
   readonly disk: Disk | null;
   /** Writes a value of this length under a trial key. @returns whether it was accepted, and the answer as text */
   tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }>;
-  /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
-  onState(script: string): Promise<string>;
 }
 
 export interface Hogs {

@@ -37,8 +37,8 @@ export const KINDS = {
   mesh: { verb: 'mesh', effect: 'links', roles: ['all'] },
   reset: { verb: 'isolate', fields: { how: 'reset' }, effect: 'links', roles: ['leader'] },
   stop: { verb: 'stop', effect: 'stopped', roles: ['leader', 'all'] },
-  lose: { verb: 'lose', fields: { percent: 25 }, effect: 'links', roles: ['leader'] },
-  delay: { verb: 'delay', fields: { by: '200ms' }, effect: 'links', roles: ['leader'] },
+  loss: { verb: 'loss', fields: { percent: 25 }, effect: 'links', roles: ['leader'] },
+  latency: { verb: 'latency', fields: { by: '200ms' }, effect: 'links', roles: ['leader'] },
 } as const satisfies Record<string, Kind>;
 export type KindName = keyof typeof KINDS;
 

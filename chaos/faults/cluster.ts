@@ -66,7 +66,7 @@ function whyNotHere(spec: FaultSpec, site: AnySite): Localized | null {
   const missing = namedBy(spec).filter((name) => !names.includes(name));
   if (missing.length > 0)
     return say('unsupported.no-node', { missing: missing.join(', '), nodes: names.join(', ') });
-  const hasDisks = kindOf(spec).needs === 'disks' && site.backend !== 'simulated';
+  const hasDisks = kindOf(spec).needs === 'disks' && site.backend === 'containers';
   const reason =
     whyNot(spec, backend, equipment) ?? (hasDisks ? whyNotOnDisks(namedBy(spec), site.nodes) : null);
   const { containers } = kindOf(spec).backends;

@@ -4,15 +4,10 @@
  */
 import { english } from '../kernel/messages/message.ts';
 import type { Localized } from '../kernel/messages/message.ts';
-import { mkdtempSync } from 'node:fs';
-import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { runOnce } from '../backends/containers/engine.ts';
-import { clocksHere } from '../backends/processes/faketime.ts';
 import { FAULTS_IMAGE } from '../backends/containers/image.ts';
-import { makeScratchDirectory, removeLabDirectory } from '../backends/processes/run-file.ts';
 import { Disks } from '../backends/containers/disks.ts';
-import { mountDisk, NO_MOUNTS, unmountDisks } from '../backends/processes/disks.ts';
 import { renderTable } from '../backends/containers/nft.ts';
 import { FULLY_EQUIPPED } from '../backends/site.ts';
 import type { Equipment } from '../backends/site.ts';
@@ -27,9 +22,8 @@ export interface FaultDiagnosis {
   readonly reason: string | null;
 }
 
-export async function diagnoseProcesses(): Promise<readonly FaultDiagnosis[]> {
-  const equipment = { ...FULLY_EQUIPPED, lacks: { clocks: clocksHere(), disks: await whyNoDisks() } };
-  return byKind((spec) => whyNot(spec, 'processes', equipment));
+export function diagnoseProcesses(): readonly FaultDiagnosis[] {
+  return byKind((spec) => whyNot(spec, 'processes', FULLY_EQUIPPED));
 }
 
 /** @param runId labels the containers that the diagnosis creates */
@@ -65,17 +59,6 @@ function byKind(reasonOf: (spec: FaultSpec) => Localized | null): readonly Fault
     const [first = null] = reasons;
     return { kind, reason: first === null || reasons.includes(null) ? null : english(first) };
   });
-}
-
-async function whyNoDisks(): Promise<string | null> {
-  const directory = makeScratchDirectory('doctor');
-  const disk = mkdtempSync(path.join(directory, 'disk-'));
-  try {
-    return (await mountDisk(disk)) === null ? NO_MOUNTS : null;
-  } finally {
-    unmountDisks(directory);
-    removeLabDirectory(directory);
-  }
 }
 
 /** @returns null if the command works in a side container, else the last line of its output */

@@ -1,6 +1,6 @@
 /**
- * The verbs of a scenario file. The common faults have short forms with defaults. Every other kind of fault is a verb
- * by its own name and with its own fields, so a new kind needs no change here.
+ * The verbs of a scenario file. Each kind of fault is a verb by its own name and with its own fields, so a new kind
+ * needs no change here. `loss` and `latency` have shorter fields, and a partition has one verb for each shape.
  */
 import { z } from 'zod';
 import { bridge, halves, majoritiesRing, oneWay, split } from '../faults/grudges.ts';
@@ -28,9 +28,6 @@ const CUT = { ports, how: z.enum(['drop', 'reset']).default('drop') };
 const Delay = Duration.refine((ms) => Number.isInteger(ms) && ms <= 10_000, 'must be whole ms, up to 10s');
 
 const SHORT: Readonly<Record<string, Verb>> = {
-  'power-cut': fault({}, (nodes) => ({ kind: 'power-loss', nodes })),
-  'fill-disk': fault({}, (nodes) => ({ kind: 'disk-full', nodes })),
-  'no-dns': fault({}, (nodes) => ({ kind: 'dns', nodes })),
   isolate: fault(
     { ...CUT, direction: z.enum(['in', 'out']).optional().describe('only packets to them, or from them') },
     (nodes, { direction, ...cut }, { layout }) => {
@@ -51,12 +48,12 @@ const SHORT: Readonly<Record<string, Verb>> = {
     );
   }),
   mesh: shape((nodes) => split(nodes, [])),
-  lose: fault({ ports, percent: z.int().min(1).max(99).default(20) }, (nodes, fields) => ({
+  loss: fault({ ports, percent: z.int().min(1).max(99).default(20) }, (nodes, fields) => ({
     kind: 'loss',
     nodes,
     ...fields,
   })),
-  delay: fault(
+  latency: fault(
     {
       ports,
       by: Delay.refine((ms) => ms >= 1, 'must be at least 1ms').default(100),
@@ -65,8 +62,6 @@ const SHORT: Readonly<Record<string, Verb>> = {
     (nodes, { by, jitter, ...on }) => ({ kind: 'latency', nodes, ms: by, jitterMs: jitter, ...on }),
   ),
 };
-/** These kinds have a short form under another name. */
-const RENAMED = ['partition', 'loss', 'latency', 'dns'];
 
 export function verbsOf({ actions }: Pick<Dialect, 'actions'>): ReadonlyMap<string, Verb> {
   const kinds = FaultSpec.options.flatMap((schema): (readonly [string, Verb])[] => {
@@ -75,7 +70,9 @@ export function verbsOf({ actions }: Pick<Dialect, 'actions'>): ReadonlyMap<stri
     const deed: Verb['deed'] = (nodes, given) => ({
       spec: FaultSpec.parse({ kind, ...(takesNodes && { nodes }), ...given }),
     });
-    return RENAMED.includes(kind) ? [] : [[kind, { fields, isForAll: takesNodes === undefined, deed }]];
+    return kind === 'partition' || kind in SHORT
+      ? []
+      : [[kind, { fields, isForAll: takesNodes === undefined, deed }]];
   });
   const own = Object.entries(actions).map(([action, { fields }]): readonly [string, Verb] => [
     action,

@@ -180,7 +180,7 @@ const STEADY_HEAD = `#   steady   should fail when your users would notice:
 #            a page that needs the database is better than /health
 #            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
 `;
-const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, lose, delay or no-dns.
+const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, loss, latency or dns.
 # Each waits for the recovery from the one before. With \`at: 3s\`, it may overlap instead.
 # To limit outages, add: claims: { availability: 5s }
 `;

@@ -94,11 +94,11 @@ describe('a network fault', () => {
   it.each([
     ['isolate: app', 'app uses the network of pod'],
     ['isolate: app, direction: out', 'app uses the network of pod'],
-    ['lose: [app, db]', 'app uses the network of pod'],
-    ['no-dns: app', 'app uses the network of pod'],
+    ['loss: [app, db]', 'app uses the network of pod'],
+    ['dns: app', 'app uses the network of pod'],
     ['isolate: batch', 'batch has no network'],
-    ['delay: db', 'a delay works on TCP only, and the port dns is UDP'],
-    ['delay: db, ports: [sql, dns]', 'a delay works on TCP only'],
+    ['latency: db', 'a delay works on TCP only, and the port dns is UDP'],
+    ['latency: db, ports: [sql, dns]', 'a delay works on TCP only'],
   ])('is refused with its line: %s', async (step, why) => {
     await expect(read(step)).rejects.toThrow(`e.yml:4: steps.1: ${why}`);
   });
@@ -108,8 +108,8 @@ describe('a network fault', () => {
     'isolate: [pod, app]',
     'isolate: pod, direction: in',
     'isolate: db, direction: out',
-    'lose: [pod, app], ports: [dns]',
-    'delay: db, ports: [sql]',
+    'loss: [pod, app], ports: [dns]',
+    'latency: db, ports: [sql]',
   ])('is possible: %s', async (step) => {
     await expect(read(step)).resolves.toMatchObject({ name: 'e' });
   });
@@ -145,8 +145,8 @@ describe('a scenario of a target', () => {
     ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0: there is no port peer'],
     ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of '],
     ['  - { kill: db, how: reset }', 'Unrecognized key: "how"'],
-    ['  - { delay: db, by: 0ms }', 'steps.0.by: must be at least 1ms'],
-    ['  - power-cut: db', 'e.yml:4: steps.0: no service of shop names its disk'],
+    ['  - { latency: db, by: 0ms }', 'steps.0.by: must be at least 1ms'],
+    ['  - power-loss: db', 'e.yml:4: steps.0: no service of shop names its disk'],
     ['  - kill: db\nclaims: { conservation: true }', 'claims.conservation: needs an adapter'],
     ['  - kill: db\nvariables: { x: 1 }', 'e.yml:5: variables.x: shop has no such variable'],
   ])('is refused with %j', async (steps, line) => {

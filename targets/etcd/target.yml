@@ -49,7 +49,7 @@ gate:
   - experiment: ../experiments/freeze.yml
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
-  - experiment: ../experiments/power-cut.yml
+  - experiment: ../experiments/power-loss.yml
   - { experiment: ../experiments/minority.yml, name: five, nodes: 5 }
   # A serializable read is answered by the member alone, also behind a cut.
   - experiment: ../experiments/minority.yml

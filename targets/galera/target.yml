@@ -23,10 +23,10 @@ adapter-module: adapter.ts
 claims: { no-lost-writes: true, convergence: true, recovery: 60s }
 gate:
   - experiment: ../experiments/minority.yml
-  - experiment: ../experiments/power-cut.yml
+  - experiment: ../experiments/power-loss.yml
   # The other nodes are no substitute for a flush when all fail together.
   - {
-      experiment: ../experiments/power-cut.yml,
+      experiment: ../experiments/power-loss.yml,
       name: no-flush,
       variables: { flush: 0 },
       breaks: [no-lost-writes],

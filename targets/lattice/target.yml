@@ -28,4 +28,4 @@ gate:
     claims: { no-stale-reads: true, linearizable: true }
     breaks: [no-stale-reads, linearizable]
   - { experiment: ../experiments/majority.yml, claims: { availability: 1500ms } }
-  - experiment: ../experiments/power-cut.yml
+  - experiment: ../experiments/power-loss.yml

@@ -38,4 +38,4 @@ gate:
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
   # By default, NATS flushes every two minutes.
-  - { experiment: ../experiments/power-cut.yml, breaks: [no-lost-writes] }
+  - { experiment: ../experiments/power-loss.yml, breaks: [no-lost-writes] }

@@ -23,6 +23,6 @@ adapter-module: ../postgres/adapter.ts
 claims: { no-lost-writes: true, convergence: true, recovery: 60s }
 gate:
   - { experiment: ../experiments/minority.yml, name: synchronous, variables: { synchronous: true } }
-  - { experiment: ../experiments/power-cut.yml, variables: { synchronous: true } }
+  - { experiment: ../experiments/power-loss.yml, variables: { synchronous: true } }
   # The primary acknowledges writes behind the cut until it steps down. pg_rewind drops them when it returns.
   - { experiment: ../experiments/minority.yml, name: asynchronous, breaks: [no-lost-writes] }

@@ -28,7 +28,7 @@ gate:
   - experiment: ../experiments/freeze.yml
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
-  - experiment: ../experiments/power-cut.yml
+  - experiment: ../experiments/power-loss.yml
   # The other standby confirms the commits, and this one goes on answering reads.
   - experiment: ../experiments/follower.yml
     claims: { no-stale-reads: true, availability: 2s }

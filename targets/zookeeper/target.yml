@@ -16,4 +16,4 @@ gate:
   - experiment: ../experiments/freeze.yml
   - experiment: ../experiments/minority.yml
   - experiment: ../experiments/majority.yml
-  - experiment: ../experiments/power-cut.yml
+  - experiment: ../experiments/power-loss.yml

@@ -20,7 +20,7 @@ const TRIALS = trialsFor(['node1', 'node2', 'node3']);
 const [engine, runId] = [await connectEngine(), `doctor-${process.pid}`];
 await ensureFaultsImage(engine, console.log, undefined);
 const diagnoses = {
-  processes: await diagnoseProcesses(),
+  processes: diagnoseProcesses(),
   containers: await diagnoseContainers(engine, runId),
 };
 await removeRun(engine, runId, null);

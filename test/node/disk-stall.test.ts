@@ -3,11 +3,13 @@
  * one; elsewhere the test says that it was skipped.
  */
 import assert from 'node:assert';
-import { spawn, spawnSync } from 'node:child_process';
+import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { mountDisk } from '../../chaos/backends/processes/disks.ts';
+import { promisify } from 'node:util';
+import { Disk } from '../../chaos/backends/disk.ts';
+import type { Bash } from '../../chaos/backends/disk.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
@@ -57,7 +59,11 @@ it('refuses writes, shows what is durable and is not ready, until the disk answe
 async function mount(directory: string, megabytes: number): Promise<boolean> {
   mkdirSync(directory);
   cleanUps.push(() => spawnSync('umount', ['--lazy', directory]));
-  return (await mountDisk(directory, megabytes)) !== null;
+  const bash: Bash = async (script, ...args) =>
+    (await promisify(execFile)('bash', ['-ec', script, 'test', ...args])).stdout.trim();
+  return (
+    process.getuid?.() === 0 && (await Disk.mount(bash, directory, megabytes).catch(() => null)) !== null
+  );
 }
 
 /** The shell thaws the disk when its input ends, so also when this process dies. @returns what thaws it */

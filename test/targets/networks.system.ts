@@ -21,12 +21,12 @@ it('cuts and loses the datagrams of a project that has only UDP ports, and refus
   expect(await a.logs()).toContain('missed');
   expect(await b.logs()).not.toContain('missed');
 
-  await (await lab.inject({ lose: 'b', percent: 50 })).heal();
+  await (await lab.inject({ loss: 'b', percent: 50 })).heal();
   expect(await b.logs()).toContain('missed');
   expect(await b.logs()).not.toContain('garbage');
 
   await (await lab.partition(a, { port: 'gossip', how: 'reset' })).heal();
-  await expect(lab.delay(a, '1s')).rejects.toThrow('the port gossip is UDP');
+  await expect(lab.latency(a, '1s')).rejects.toThrow('the port gossip is UDP');
   await expect(lab).toPass();
 });
 

@@ -44,9 +44,9 @@ it('injects, proves and lifts the other faults', async () => {
   await using lab = await Lab.target(ETCD).seed(1).start();
   const steps = [
     { stop: 'follower', for: '1s' },
-    { lose: 'follower', percent: 30, for: '4s' },
-    { delay: 'follower', by: '50ms', for: '4s' },
-    { 'no-dns': 'follower', for: '1s' },
+    { loss: 'follower', percent: 30, for: '4s' },
+    { latency: 'follower', by: '50ms', for: '4s' },
+    { dns: 'follower', for: '1s' },
     { isolate: 'follower', ports: ['peer'], how: 'reset', for: '2s' },
     { isolate: 'follower', how: 'reset', for: '2s' },
   ] as const;

@@ -107,7 +107,7 @@ const PROJECTS: Readonly<Record<string, Project>> = {
       claims: { recovery: '30s' },
     },
     steps: [
-      { delay: 'store', by: '2s', for: '8s' },
+      { latency: 'store', by: '2s', for: '8s' },
       { isolate: 'store', for: '8s' },
       { isolate: 'web', for: '4s' },
     ],

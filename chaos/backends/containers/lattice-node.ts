@@ -5,7 +5,7 @@ import { FaultError } from '../../kernel/fault.ts';
 import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
 import { isCrash } from '../crash.ts';
 import { HOG_SECONDS_MAX } from '../lab-node.ts';
-import type { Answer, Hogs, LabNode } from '../lab-node.ts';
+import type { Answer, Hogs, EquippedNode } from '../lab-node.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
 import { labelsOf } from './engine.ts';
@@ -31,7 +31,7 @@ const ABANDONED = 'it was given up';
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
 
-export class LatticeNode extends ContainerNode implements LabNode {
+export class LatticeNode extends ContainerNode implements EquippedNode {
   readonly idlePorts = IDLE_PORTS;
   readonly #lattice: LatticeModules;
   #stateDirectory: string | null = null;

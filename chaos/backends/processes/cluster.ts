@@ -1,10 +1,8 @@
 /**
  * A cluster of real node processes on loopback, without Docker. Each pair of nodes has one proxy per direction and
- * lung (./proxy.ts), which can delay or drop their traffic. Everything lives in one temporary directory, which
+ * lung (./proxy.ts), which can cut their traffic. Everything lives in one temporary directory, which
  * `close` removes.
  */
-import { say } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,16 +13,13 @@ import { promisify } from 'node:util';
 import { TcpProxy } from './proxy.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
-import { clockEnvironment } from '../lab-node.ts';
 import type { LabNode } from '../lab-node.ts';
 import { FULLY_EQUIPPED } from '../site.ts';
-import type { Equipment, Guest, KeyStep, Site } from '../site.ts';
+import type { Guest, KeyStep, Site } from '../site.ts';
 import { Reaper } from '../reaper.ts';
 import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
 import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from './run-file.ts';
-import { clocksHere, libraryOf } from './faketime.ts';
-import { mountDisk, NO_MOUNTS, unmountDisks } from './disks.ts';
 import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
 
 export interface ProcessClusterOptions extends ClusterOptions {
@@ -83,6 +78,7 @@ interface Place {
 class LoopbackCluster implements ProcessSite {
   readonly backend = 'processes';
   readonly apiToken = null;
+  readonly equipment = FULLY_EQUIPPED;
   readonly runId: string;
   readonly directory: string;
   readonly #options: ProcessClusterOptions;
@@ -91,8 +87,6 @@ class LoopbackCluster implements ProcessSite {
   readonly #places = new Map<string, Place>();
   readonly #links: Link[] = [];
   readonly links: Links;
-  /** null: the nodes run on the machine's own clock */
-  readonly #clockLibrary: string | null;
   readonly #reaper: Reaper;
   #closed: Promise<CloseReport> | null = null;
 
@@ -109,7 +103,6 @@ class LoopbackCluster implements ProcessSite {
       () => this.#links,
       (name) => this.#nodes.some((node) => node.name === name && node.state === 'running'),
     );
-    this.#clockLibrary = options.prepare?.clocks === true ? libraryOf() : null;
     this.#reaper = Reaper.over('processes', this.directory);
   }
 
@@ -130,19 +123,6 @@ class LoopbackCluster implements ProcessSite {
     await Promise.all(this.#nodes.map((node) => node.start()));
   }
 
-  get equipment(): Equipment {
-    const { prepare } = this.#options;
-    const unprepared = (what: 'clocks' | 'disks'): Localized => say(`unsupported.no-${what}`);
-    const noDisks = prepare?.disks === undefined ? unprepared('disks') : NO_MOUNTS;
-    return {
-      ...FULLY_EQUIPPED,
-      lacks: {
-        clocks: this.#clockLibrary === null ? (clocksHere() ?? unprepared('clocks')) : null,
-        disks: this.#nodes.some(({ disk }) => disk === null) ? noDisks : null,
-      },
-    };
-  }
-
   close(): Promise<CloseReport> {
     this.#closed ??= this.#close();
     return this.#closed;
@@ -155,8 +135,6 @@ class LoopbackCluster implements ProcessSite {
       .filter((node) => node.pid !== null)
       .map((node) => `process ${node.pid} (${node.name})`);
     if (!(await this.#reaper.dismiss())) leftovers.push('the reaper');
-    const mounted = unmountDisks(this.directory);
-    if (mounted > 0) leftovers.push(`${mounted} file systems below ${this.directory}`);
     if (leftovers.length === 0) {
       try {
         removeLabDirectory(this.directory);
@@ -184,7 +162,6 @@ class LoopbackCluster implements ProcessSite {
     this.#links.splice(0, this.#links.length, ...this.#links.filter((link) => !isOf(link)));
     this.#places.delete(node.name);
     this.#writeRedirects();
-    unmountDisks(node.directory);
     rmSync(node.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 
@@ -210,7 +187,6 @@ class LoopbackCluster implements ProcessSite {
       onChange: () => this.#writeRunFile(),
       onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),
     });
-    if (this.#options.prepare?.disks !== undefined) node.disk = await mountDisk(node.stateDirectory);
     const pairs = this.#nodes.flatMap((other) => [
       { from: name, to: other.name },
       { from: other.name, to: name },
@@ -260,9 +236,6 @@ class LoopbackCluster implements ProcessSite {
       AETHEL_STATE_DIR: path.join(this.directory, name, 'state'),
       AETHEL_CLUSTER_KEY_FILE: this.#keyFile,
       AETHEL_LAB_REDIRECT: this.#redirectFile(name),
-      ...(this.#clockLibrary === null
-        ? {}
-        : clockEnvironment(this.#clockLibrary, path.join(this.directory, name, 'clock'))),
       ...this.#options.env,
     };
   }

@@ -21,13 +21,7 @@ export interface Link {
 /** What a fault demands of a link; null: nothing. Asked once per link and fault. */
 export type Demand = (link: Link) => Condition | null;
 
-export interface Probe {
-  readonly reach: Reach;
-  /** from the dial to the first byte, or until it was given up */
-  readonly ms: number;
-}
-
-/** A node on loopback answers within milliseconds; what a delay adds comes on top. */
+/** A node on loopback answers within milliseconds. */
 const PROBE_MS = 700;
 
 export class Links {
@@ -94,7 +88,7 @@ export class Links {
       return Promise.all(
         links.map(async (link) => {
           const wanted = wantedOf(this.#intendedOf(link));
-          const { reach } = await probe(link);
+          const reach = await probe(link);
           const found = `${link.from}→${link.to} ${link.lung} ${reach}, not ${wanted}`;
           return { isAsWanted: reach === wanted, found };
         }),
@@ -127,18 +121,14 @@ function wantedOf(conditions: readonly Condition[]): Reach {
 }
 
 /** Dials through the link's proxy. A libp2p listener sends first; an HTTP server needs a request. */
-export async function probe({ proxy, lung }: Link): Promise<Probe> {
-  const startedAt = performance.now();
-  const slowest = proxy.conditions
-    .flatMap(({ delays = [] }) => delays)
-    .reduce((sum, { ms, jitterMs }) => sum + 2 * (ms + jitterMs), PROBE_MS);
+function probe({ proxy, lung }: Link): Promise<Reach> {
   return new Promise((resolve) => {
     const socket = net.connect({ host: '127.0.0.1', port: proxy.port });
     const settle = (reach: Reach): void => {
       socket.destroy();
-      resolve({ reach, ms: performance.now() - startedAt });
+      resolve(reach);
     };
-    socket.setTimeout(slowest, () => settle('silent'));
+    socket.setTimeout(PROBE_MS, () => settle('silent'));
     socket.once('connect', () => {
       if (lung === 'http') socket.write('GET /health HTTP/1.0\r\n\r\n');
     });

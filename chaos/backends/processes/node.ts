@@ -3,18 +3,17 @@ import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { HOG_SECONDS_MAX } from '../lab-node.ts';
 import type { Answer, Hogs, LabNode, ProcessStatus } from '../lab-node.ts';
-import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
+import { ask } from '../ask-node.ts';
 import { spawnBusy } from './busy.ts';
 import { isCrash } from '../crash.ts';
 import { poll } from '../../kernel/poll.ts';
 import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
 import type { Death, NodeState, StartReport, StopReport } from '../../kernel/cluster.ts';
-import type { Disk } from '../disk.ts';
 import { watchStart } from '../watch-start.ts';
 
 const REDIRECT = new URL('./redirect.ts', import.meta.url).href;
@@ -43,7 +42,6 @@ interface ProcessNodeOptions {
 
 export class ProcessNode implements LabNode {
   readonly name: string;
-  disk: Disk | null = null;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
   #child: ChildProcess | null = null;
@@ -186,27 +184,6 @@ export class ProcessNode implements LabNode {
   async onState(script: string): Promise<string> {
     const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd: this.stateDirectory });
     return stdout.trim();
-  }
-
-  /** when its process was created, ms since the epoch */
-  get launchedAt(): number {
-    return this.#started.launchedAt;
-  }
-
-  async setClock(text: string): Promise<void> {
-    await writeFile(this.clockFile, `${text}\n`);
-  }
-
-  get clockFile(): string {
-    return path.join(this.#options.directory, 'clock');
-  }
-
-  time(): Promise<number | null> {
-    return timeOf({ url: this.url, apiToken: null });
-  }
-
-  tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }> {
-    return tryWriteTo({ url: this.url, apiToken: null }, characters);
   }
 
   get stateDirectory(): string {

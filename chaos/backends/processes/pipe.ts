@@ -1,6 +1,6 @@
 /**
  * One connection through a proxy: the dialling socket (near) and the one to the target (far). It passes data on in
- * order, at once or delayed. While it is silent it buffers the data.
+ * order. While it is silent it buffers the data.
  */
 import net from 'node:net';
 
@@ -10,14 +10,12 @@ export type Silence = 'both' | 'dialler' | 'target';
 /** The direction in which data travels. */
 export type Direction = 'toTarget' | 'toDialler';
 
-/** Bytes buffered or in flight per direction before the sender is paused; about the size of a socket buffer. */
+/** Bytes buffered per direction before the sender is paused; about the size of a socket buffer. */
 const HELD_BYTES_MAX = 1_048_576;
 
 export interface PipeEvents {
   /** this many bytes were held back */
   kept(bytes: number): void;
-  /** when these bytes should arrive if they are sent now, on the clock of `performance` */
-  dueAt(direction: Direction, bytes: number, now: number): number;
   delivered(direction: Direction, chunk: Buffer): void;
   ended(): void;
 }
@@ -29,10 +27,7 @@ interface Lane {
   readonly direction: Direction;
   /** sent during a silence */
   kept: Said[];
-  /** on its way, each with the time of its arrival */
-  flying: { readonly said: Said; readonly due: number }[];
   heldBytes: number;
-  timer: NodeJS.Timeout | null;
 }
 
 export class Pipe {
@@ -81,10 +76,8 @@ export class Pipe {
     for (const lane of [this.#toTarget, this.#toDialler]) {
       const { kept } = lane;
       lane.kept = [];
-      for (const said of kept) {
-        lane.heldBytes -= typeof said === 'string' ? 0 : said.length;
-        this.#send(lane, said);
-      }
+      lane.heldBytes = 0;
+      for (const said of kept) this.#deliver(lane, said);
       this.#wake(lane);
     }
   }
@@ -107,14 +100,13 @@ export class Pipe {
   #end(): void {
     if (this.#ended) return;
     this.#ended = true;
-    for (const lane of [this.#toTarget, this.#toDialler]) if (lane.timer !== null) clearTimeout(lane.timer);
     this.#events.ended();
   }
 
   #listenTo(socket: net.Socket, lane: Lane): void {
     const hear = (said: Said): void => {
       if (this.#ended) return;
-      if (this.#mayPass(lane.direction)) this.#send(lane, said);
+      if (this.#mayPass(lane.direction)) this.#deliver(lane, said);
       else this.#keep(lane, said);
     };
     socket.on('data', hear);
@@ -134,43 +126,8 @@ export class Pipe {
     lane.kept.push(said);
     if (typeof said === 'string') return;
     this.#events.kept(said.length);
-    this.#hold(lane, said.length);
-  }
-
-  #send(lane: Lane, said: Said): void {
-    const now = performance.now();
-    const last = lane.flying.at(-1)?.due ?? now;
-    const bytes = typeof said === 'string' ? 0 : said.length;
-    // Keep the data in order.
-    const due = Math.max(last, this.#events.dueAt(lane.direction, bytes, now));
-    if (due <= now) {
-      this.#deliver(lane, said);
-      return;
-    }
-    lane.flying.push({ said, due });
-    this.#hold(lane, bytes);
-    this.#schedule(lane);
-  }
-
-  #schedule(lane: Lane): void {
-    const [first] = lane.flying;
-    if (lane.timer !== null || first === undefined) return;
-    lane.timer = setTimeout(
-      () => {
-        lane.timer = null;
-        // Timers are up to a millisecond early.
-        const now = performance.now() + 1;
-        while (!this.#ended && lane.flying[0] !== undefined && lane.flying[0].due <= now) {
-          const { said } = lane.flying[0];
-          lane.flying.shift();
-          lane.heldBytes -= typeof said === 'string' ? 0 : said.length;
-          this.#deliver(lane, said);
-        }
-        this.#wake(lane);
-        if (!this.#ended) this.#schedule(lane);
-      },
-      Math.max(0, first.due - performance.now()),
-    );
+    lane.heldBytes += said.length;
+    if (lane.heldBytes > HELD_BYTES_MAX) this.#sourceOf(lane)?.pause();
   }
 
   #deliver(lane: Lane, said: Said): void {
@@ -184,14 +141,8 @@ export class Pipe {
     }
   }
 
-  #hold(lane: Lane, bytes: number): void {
-    lane.heldBytes += bytes;
-    if (lane.heldBytes > HELD_BYTES_MAX) this.#sourceOf(lane)?.pause();
-  }
-
   /** Lets the sender continue if there is room again. */
   #wake(lane: Lane): void {
-    if (lane.kept.length === 0 && lane.flying.length === 0) lane.heldBytes = 0;
     if (lane.heldBytes <= HELD_BYTES_MAX) this.#sourceOf(lane)?.resume();
   }
 
@@ -201,5 +152,5 @@ export class Pipe {
 }
 
 function laneTo(direction: Direction): Lane {
-  return { direction, kept: [], flying: [], heldBytes: 0, timer: null };
+  return { direction, kept: [], heldBytes: 0 };
 }

@@ -2,7 +2,7 @@ import net from 'node:net';
 import { say } from '../../kernel/messages/message.ts';
 import { once } from 'node:events';
 import { poll } from '../../kernel/poll.ts';
-import { TcpProxy, Meter } from './proxy.ts';
+import { TcpProxy } from './proxy.ts';
 import { strainOf } from '../../faults/kinds/partition.ts';
 import { LinkFault } from '../../faults/injectors/links.ts';
 import { Links } from './links.ts';
@@ -169,37 +169,6 @@ describe('a proxy', () => {
     const { socket: again, heard } = await line.dial();
     again.write('a');
     await eventually(() => heard() === 'a');
-  });
-
-  it('delays each way, in order, and no longer when it is lifted', async () => {
-    const slow = { delays: [{ ms: 40, jitterMs: 20 }] };
-    line.proxy.impose(slow);
-    const { socket, heard } = await line.dial();
-    const startedAt = performance.now();
-    for (const letter of 'abcdefgh') socket.write(letter);
-    await eventually(() => heard() === 'abcdefgh');
-    // There and back again, each at least 20 ms; timers may be a millisecond early.
-    expect(performance.now() - startedAt).toBeGreaterThan(38);
-    line.proxy.lift(slow);
-    const { delayed } = line.proxy.counts;
-    expect(delayed).toBeGreaterThan(0);
-    await eventually(() => heard() === 'abcdefgh');
-    const quick = await line.dial();
-    quick.socket.write('i');
-    await eventually(() => quick.heard() === 'i');
-    expect(line.proxy.counts.delayed).toBe(delayed);
-  });
-
-  it('lets no more through a meter than it may, over all connections', async () => {
-    const bytes = 20_000;
-    const meter = new Meter(400);
-    line.proxy.impose({ meters: { toTarget: [meter], toDialler: [] } });
-    const [one, two] = [await line.dial(), await line.dial()];
-    const startedAt = performance.now();
-    one.socket.write('x'.repeat(bytes));
-    two.socket.write('y'.repeat(bytes));
-    await eventually(() => one.heard().length + two.heard().length === 2 * bytes);
-    expect(performance.now() - startedAt).toBeGreaterThan((2 * bytes) / 400 - 2);
   });
 });
 

@@ -1,5 +1,5 @@
 /**
- * One directed link between two processes, as a TCP proxy that can degrade its traffic. It provides network faults
+ * One directed link between two processes, as a TCP proxy that can cut it. It provides network faults
  * on machines without Docker. Several conditions may apply at once, and their effects combine. It imitates a firewall's
  * drop from outside both processes:
  *
@@ -13,20 +13,11 @@ import { once } from 'node:events';
 import { Pipe } from './pipe.ts';
 import type { Direction, Silence } from './pipe.ts';
 
-interface Delay {
-  readonly ms: number;
-  readonly jitterMs: number;
-}
-
 /** What a fault does to a link. All fields are optional, and all given ones apply. */
 export interface Condition {
   readonly silence?: Silence;
   /** every connection is broken with a reset, and so is every new one */
   readonly reset?: boolean;
-  /** applied in each direction */
-  readonly delays?: readonly Delay[];
-  /** the rate limiters for each direction; shared with other links */
-  readonly meters?: Readonly<Record<Direction, readonly Meter[]>>;
 }
 
 /** What happened because of conditions, since the link was made. */
@@ -38,8 +29,6 @@ export interface ProxyCounts {
   readonly dials: number;
   /** connections that were reset */
   readonly resets: number;
-  /** chunks that were delayed */
-  readonly delayed: number;
 }
 
 export class TcpProxy {
@@ -51,7 +40,7 @@ export class TcpProxy {
   readonly #conditions = new Set<Condition>();
   /** when the link went silent in one or both directions; null: it is not silent */
   #silentAt: number | null = null;
-  #counts = { chunks: 0, bytes: 0, dials: 0, resets: 0, delayed: 0 };
+  #counts = { chunks: 0, bytes: 0, dials: 0, resets: 0 };
   #timers = new Set<NodeJS.Timeout>();
   readonly #taps = new Set<{ readonly direction: Direction; readonly chunks: Buffer[] }>();
   #port = 0;
@@ -150,7 +139,6 @@ export class TcpProxy {
       delivered: (direction, chunk) => {
         for (const tap of this.#taps) if (tap.direction === direction) tap.chunks.push(chunk);
       },
-      dueAt: (direction, bytes, now) => this.#dueAt(direction, bytes, now),
       ended: () => this.#pipes.delete(pipe),
     });
     this.#pipes.add(pipe);
@@ -162,34 +150,6 @@ export class TcpProxy {
     } else {
       pipe.connect();
     }
-  }
-
-  /** @returns when these bytes arrive if they are sent now; `now` if nothing delays them */
-  #dueAt(direction: Direction, bytes: number, now: number): number {
-    let due = now;
-    for (const { meters } of this.#conditions)
-      for (const meter of meters?.[direction] ?? []) due = meter.take(bytes, due);
-    for (const { delays = [] } of this.#conditions)
-      for (const { ms, jitterMs } of delays) due += ms + (Math.random() * 2 - 1) * jitterMs;
-    if (due > now) this.#counts.delayed += 1;
-    return due;
-  }
-}
-
-/** A rate limiter that links can share. Chunks pass one after the other. */
-export class Meter {
-  readonly #bytesPerMs: number;
-  #freeAt = 0;
-
-  /** @param kBps kilobytes per second, which are bytes per millisecond */
-  constructor(kBps: number) {
-    this.#bytesPerMs = kBps;
-  }
-
-  /** @returns when the last of these bytes is through */
-  take(bytes: number, now: number): number {
-    this.#freeAt = Math.max(now, this.#freeAt) + bytes / this.#bytesPerMs;
-    return this.#freeAt;
   }
 }
 

@@ -1,11 +1,11 @@
 /** Which disks a fault hits. */
 import type { Disk } from '../../backends/disk.ts';
-import type { LabNode } from '../../backends/lab-node.ts';
+import type { EquippedNode, LabNode } from '../../backends/lab-node.ts';
 import { say } from '../../kernel/messages/message.ts';
 import type { Message } from '../../kernel/messages/message.ts';
 
 export type StatefulNode = Pick<LabNode, 'name' | 'onState'>;
-export type DiskUser = Pick<LabNode, 'name' | 'disk'> & Partial<Pick<LabNode, 'tryWrite'>>;
+export type DiskUser = Pick<EquippedNode, 'name' | 'disk'> & Partial<Pick<EquippedNode, 'tryWrite'>>;
 
 export interface UsedDisk {
   /** the names of its users */

@@ -1,6 +1,6 @@
 /**
  * Network faults of the process cluster, applied as conditions on the proxies of its links. The evidence is the
- * proxies' counters, measurements through them, and the matrix of probes before, during and after the fault.
+ * proxies' counters, and the matrix of probes before, during and after the fault.
  */
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
@@ -22,7 +22,6 @@ export interface Strain {
   readonly checkCounts: (seen: ProxyCounts) => Check;
   /** The lab's probes do not prove it, as long as a link should carry the nodes' own traffic. */
   readonly needsOwnTraffic?: true;
-  readonly measured?: (struck: readonly Link[]) => Promise<readonly Check[]>;
 }
 
 /** Implements a kind of fault with proxies. */
@@ -68,14 +67,11 @@ export class LinkFault implements Fault {
   }
 
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
-    const { checkCounts, measured, demand } = this.#strain;
+    const { checkCounts, demand } = this.#strain;
     // Counted before anything is probed: the proof is the nodes' own traffic.
     if (this.#isOwn === null) this.#missesTraffic = !(await this.#hasOwnTraffic());
     const own = this.#seen();
-    const looks =
-      options.probes === false
-        ? []
-        : [...((await measured?.(this.#struck)) ?? []), await this.#look('during')];
+    const looks = options.probes === false ? [] : [await this.#look('during')];
     this.#isOwn ??= checkCounts(own).holds;
     // Nodes may send nothing over an idle lung for ten seconds, so the lab dials to create traffic.
     if (!checkCounts(own).holds) await this.#links.dial(this.#struck);
@@ -126,25 +122,19 @@ export class LinkFault implements Fault {
 
   /** The counts since the fault was injected, summed over its links. */
   #seen(): ProxyCounts {
-    const sum = { chunks: 0, bytes: 0, dials: 0, resets: 0, delayed: 0 };
+    const sum = { chunks: 0, bytes: 0, dials: 0, resets: 0 };
     for (const link of this.#struck) {
       const { counts } = link.proxy;
       const before = this.#countsBefore.get(link);
-      for (const field of ['chunks', 'bytes', 'dials', 'resets', 'delayed'] as const)
+      for (const field of ['chunks', 'bytes', 'dials', 'resets'] as const)
         sum[field] += counts[field] - (before?.[field] ?? 0);
     }
     return sum;
   }
 }
 
-export function delayedChunks({ delayed }: ProxyCounts): Check {
-  return { claim: say('evidence.delayed', { count: delayed }), holds: delayed > 0 };
-}
-
-function told({ silence, reset, delays = [], meters }: Condition): string {
+function told({ silence }: Condition): string {
   if (silence !== undefined)
     return silence === 'both' ? 'neither side hears the other' : `the ${silence} does not hear the other`;
-  if (reset === true) return 'every connection is reset';
-  if (meters !== undefined) return 'everything passes through the meters of its ends';
-  return delays.map(({ ms, jitterMs }) => `${ms} ± ${jitterMs} ms later, each way`).join(', and ');
+  return 'every connection is reset';
 }

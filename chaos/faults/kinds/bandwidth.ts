@@ -1,16 +1,11 @@
 /** Limits the traffic into and out of nodes to a number of kilobytes per second. */
 import { say } from '../../kernel/messages/message.ts';
-import http from 'node:http';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import type { NetworkRules, RuledNode } from '../../backends/containers/network-rules.ts';
 import { bucketBytes } from '../../backends/containers/nft.ts';
 import { HTTP_PORT } from '../../backends/ports.ts';
-import { Meter } from '../../backends/processes/proxy.ts';
-import type { Demand, Link } from '../../backends/processes/links.ts';
 import type { FaultKind } from '../kind.ts';
-import { byLinks, delayedChunks } from '../injectors/links.ts';
-import type { Strain } from '../injectors/links.ts';
 import { byRules, pairsWith, portsOf } from '../injectors/rules.ts';
 import type { Ruling } from '../injectors/ruling.ts';
 import { nodes } from '../schema.ts';
@@ -24,14 +19,13 @@ type Bandwidth = z.infer<typeof schema>;
 
 /** How long a transfer is measured after the first burst. */
 const TRANSFER_SECONDS = 2;
-const TRANSFER_LIMIT_MS = 20_000;
 /** Kernel and clock round differently; and a transfer shares the link with the node's own traffic. */
 const RATE_SLACK = 1.1;
 
 export const bandwidth: FaultKind<typeof schema> = {
   schema,
   effect: 'blurred',
-  proof: 'A test download exceeds the rate by at most 10 %. Packets were dropped, or data was delayed.',
+  proof: 'A test download exceeds the rate by at most 10 %. Packets were dropped.',
   trials: ([first = '']) => [
     { name: 'bandwidth: 50 kB/s', spec: { kind: 'bandwidth', nodes: [first], kBps: 50 } },
   ],
@@ -41,10 +35,7 @@ export const bandwidth: FaultKind<typeof schema> = {
       tries: [{ kind: 'rate', pairs: [{ peer: '192.0.2.1', port: 9000 }], kBps: 50 }],
       rules: rulingOf,
     }),
-    processes: byLinks({
-      by: 'The proxies delay the data that exceeds the rate. All links of a node share one rate.',
-      strain: strainOf,
-    }),
+    processes: say('unsupported.processes'),
     simulated: null,
   },
 };
@@ -91,71 +82,6 @@ async function transferFrom(node: RuledNode, { running }: NetworkRules, kBps: nu
     }),
     holds: rate > 0 && rate <= kBps * RATE_SLACK,
   };
-}
-
-function strainOf({ kind, nodes: struck, kBps }: Bandwidth): Strain {
-  return {
-    kind,
-    means: `${kBps} kB/s into and out of ${struck.join(', ')}`,
-    demand: meteredBy(struck, kBps),
-    checkCounts: delayedChunks,
-    measured: (links) => {
-      const read = struck.flatMap(
-        (name) => links.find(({ to, lung }) => to === name && lung === 'http') ?? [],
-      );
-      return Promise.all(read.map((link) => transferThrough(link, kBps)));
-    },
-  };
-}
-
-function meteredBy(struck: readonly string[], kBps: number): Demand {
-  const meters = new Map(struck.map((name) => [name, { into: new Meter(kBps), outOf: new Meter(kBps) }]));
-  const present = (...list: readonly (Meter | undefined)[]): readonly Meter[] =>
-    list.filter((meter) => meter !== undefined);
-  return (link) => {
-    const [from, to] = [meters.get(link.from), meters.get(link.to)];
-    if (from === undefined && to === undefined) return null;
-    return {
-      meters: { toTarget: present(from?.outOf, to?.into), toDialler: present(to?.outOf, from?.into) },
-    };
-  };
-}
-
-async function transferThrough({ from, to, proxy }: Link, kBps: number): Promise<Check> {
-  const startedAt = performance.now();
-  const bytes = await download(proxy.port);
-  const ms = performance.now() - startedAt;
-  return {
-    claim: say('evidence.rate', {
-      reader: from,
-      node: to,
-      bytes,
-      ms: Math.round(ms),
-      rate: tenths(bytes / ms),
-      kBps,
-    }),
-    holds: bytes > 0 && bytes / ms <= kBps * RATE_SLACK,
-  };
-}
-
-/**
- * Downloads the node's OpenAPI document, which is always available and has tens of kilobytes.
- * @returns bytes, 0 when it fails
- */
-async function download(port: number): Promise<number> {
-  return new Promise((resolve) => {
-    const request = http.get(
-      { host: '127.0.0.1', port, path: '/openapi.json', agent: false, timeout: TRANSFER_LIMIT_MS },
-      (response) => {
-        let bytes = 0;
-        response.on('data', (chunk: Buffer) => (bytes += chunk.length));
-        response.on('end', () => resolve(bytes));
-        response.on('error', () => resolve(0));
-      },
-    );
-    request.on('timeout', () => request.destroy());
-    request.on('error', () => resolve(0));
-  });
 }
 
 function tenths(rate: number): number {

@@ -6,7 +6,7 @@ import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import { CLOCK_READ_EVERY_MS } from '../../backends/lab-node.ts';
-import type { LabNode } from '../../backends/lab-node.ts';
+import type { EquippedNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { byTurn, hostsOf } from '../injectors/simulated.ts';
 import { StepFault } from '../injectors/steps.ts';
@@ -38,10 +38,7 @@ export const clock: FaultKind<typeof schema> = {
       by: 'The library libfaketime changes the time that the node reads.',
       make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => wrongClock(spec, node)),
     },
-    processes: {
-      by: 'The same, if libfaketime is installed.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => wrongClock(spec, node)),
-    },
+    processes: say('unsupported.processes'),
     simulated: byTurn({
       whyNot: ({ driftPpm }) => (driftPpm === 0 ? null : say('unsupported.drift')),
       turn: ({ nodes: names, jumpMs }, site) => {
@@ -59,7 +56,7 @@ export const clock: FaultKind<typeof schema> = {
   },
 };
 
-export type ClockNode = Pick<LabNode, 'name' | 'launchedAt' | 'setClock' | 'time'>;
+export type ClockNode = Pick<EquippedNode, 'name' | 'launchedAt' | 'setClock' | 'time'>;
 
 export function wrongClock(
   { jumpMs, driftPpm }: Pick<z.infer<typeof schema>, 'jumpMs' | 'driftPpm'>,

@@ -24,7 +24,7 @@ export const diskFull: FaultKind<typeof schema> = {
   trials: ([first = '']) => [{ name: 'disk full', spec: { kind: 'disk-full', nodes: [first] } }],
   backends: {
     containers: { by: 'A helper container fills the ext4 disk.', anyProject: true, make },
-    processes: { by: 'The same, without a helper (needs root).', make },
+    processes: say('unsupported.processes'),
     simulated: null,
   },
 };

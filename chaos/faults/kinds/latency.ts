@@ -8,12 +8,8 @@ import type { NetworkRules, RuledNode, Standing } from '../../backends/container
 import type { DelayedPair, Pair } from '../../backends/containers/nft.ts';
 import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
 import { numberOf } from '../../kernel/port.ts';
-import { probe } from '../../backends/processes/links.ts';
-import type { Link } from '../../backends/processes/links.ts';
 import type { Equipment } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
-import { byLinks, delayedChunks } from '../injectors/links.ts';
-import type { Strain } from '../injectors/links.ts';
 import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../injectors/rules.ts';
 import type { Ruling } from '../injectors/ruling.ts';
 import { byTurn, hostsOf } from '../injectors/simulated.ts';
@@ -28,8 +24,6 @@ const schema = z.strictObject({
 });
 type Latency = z.infer<typeof schema>;
 
-/** The fastest of this many attempts shows the delay of the link. The machine causes the rest. */
-const SAMPLES = 3;
 /** Timers and clocks differ by a millisecond or two. */
 const SLACK_MS = 3;
 /** Where the proxies listen in a container: below the ephemeral ports, and above those of most services. */
@@ -51,7 +45,7 @@ export const latency: FaultKind<typeof schema> = {
       anyProject: true,
       rules: rulingOf,
     }),
-    processes: byLinks({ by: 'The proxies delay all data.', strain: strainOf }),
+    processes: say('unsupported.processes'),
     simulated: byTurn({
       whyNot: ({ jitterMs }) => (jitterMs === 0 ? null : say('unsupported.jitter')),
       turn: (spec, site) => ({
@@ -158,37 +152,4 @@ function firstByteAfter(host: string, port: number): string {
 s=$(date +%s%3N); exec 3<>/dev/tcp/${host}/${port} || exit 1; printf 'GET /health HTTP/1.0\\r\\n\\r\\n' >&3
 timeout 20 head -c 1 <&3 >/dev/null; t=$(($(date +%s%3N) - s)); exec 3>&-
 [ $t -lt $best ] && best=$t; done; echo $best`;
-}
-
-function strainOf(spec: Latency): Strain {
-  return {
-    kind: spec.kind,
-    means: `${spec.ms} ± ${spec.jitterMs} ms on each way of ${spec.nodes.join(', ')} (${lungsOf(spec)})`,
-    demand: (link) => {
-      if (!coversPort(spec, link.lung)) return null;
-      const delays = [link.from, link.to].filter((name) => spec.nodes.includes(name)).map(() => spec);
-      return delays.length === 0 ? null : { delays };
-    },
-    checkCounts: delayedChunks,
-    measured: (struck) => Promise.all(struck.map(delayCheck)),
-  };
-}
-
-/** The first byte takes one trip over libp2p, whose listener sends first, and a round trip over HTTP. */
-async function delayCheck(link: Link): Promise<Check> {
-  const delays = link.proxy.conditions.flatMap((condition) => condition.delays ?? []);
-  const ways = link.lung === 'http' ? 2 : 1;
-  const least = delays.reduce((sum, { ms, jitterMs }) => sum + ways * Math.max(0, ms - jitterMs), 0);
-  const times: number[] = [];
-  for (let sample = 0; sample < SAMPLES; sample += 1) times.push((await probe(link)).ms);
-  const quickest = Math.min(...times);
-  return {
-    claim: say('evidence.first-byte', {
-      from: link.from,
-      to: `${link.to}, ${link.lung}`,
-      ms: Math.round(quickest),
-      least,
-    }),
-    holds: quickest >= least - SLACK_MS,
-  };
 }

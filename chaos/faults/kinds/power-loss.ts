@@ -29,10 +29,7 @@ export const powerLoss: FaultKind<typeof schema> = {
           site.disks.refuseOtherUsers(site.nodes.filter(({ name }) => names.includes(name))),
         ),
     },
-    processes: {
-      by: 'The same, without a helper (needs root).',
-      make: ({ nodes: names }, site, makeBase) => losing(names, disksOf(names, site.nodes), makeBase),
-    },
+    processes: say('unsupported.processes'),
     // A simulated disk never keeps more than was flushed.
     simulated: { by: 'in virtual time', make: (spec, _site, makeBase) => losing(spec.nodes, [], makeBase) },
   },

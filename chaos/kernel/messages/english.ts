@@ -401,6 +401,7 @@ export const ENGLISH = {
   'unsupported.no-disk': '{node} has no disk; name one in the target',
   'unsupported.shared-disk': '{nodes} share one disk, so the fault must hit all of them',
   'unsupported.dns': 'nodes on loopback use addresses, not names',
+  'unsupported.processes': 'this fault needs containers',
   'unsupported.upgrade': 'processes run no image',
   'unsupported.no-image': 'an upgrade needs the name of another image',
   'unsupported.image': 'the engine has no image {image}',

@@ -394,6 +394,7 @@ export const PORTUGUESE: Readonly<Record<keyof typeof ENGLISH, string>> = {
   'unsupported.no-disk': '{node} não tem disco; indique um no alvo',
   'unsupported.shared-disk': '{nodes} dividem um disco, então a falha deve atingir todos',
   'unsupported.dns': 'nós em loopback usam endereços, não nomes',
+  'unsupported.processes': 'esta falha exige contêineres',
   'unsupported.upgrade': 'processos não executam imagens',
   'unsupported.no-image': 'uma atualização precisa do nome de outra imagem',
   'unsupported.image': 'o motor não tem a imagem {image}',

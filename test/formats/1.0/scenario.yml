@@ -11,11 +11,11 @@ steps:
   - { cpu-hog: third, hogs: 2, at: 1s, times: 2, every: 10s }
   - { restart: each, how: sigterm }
   - { restart-elsewhere: others }
-  - { power-cut: majority }
+  - { power-loss: majority }
   - { power-loss: minority }
-  - { fill-disk: leader }
+  - { disk-full: leader }
   - { disk-full: follower }
-  - { no-dns: first }
+  - { dns: first }
   - { isolate: first }
   - { isolate: first, direction: in, ports: [p2p], how: reset }
   - { isolate: first, direction: out }
@@ -23,10 +23,10 @@ steps:
   - { halves: all }
   - { ring: all }
   - { mesh: all, ports: [http] }
-  - { lose: first }
-  - { lose: first, percent: 5, ports: [p2p] }
-  - { delay: first }
-  - { delay: first, by: 1s, jitter: 20ms }
+  - { loss: first }
+  - { loss: first, percent: 5, ports: [p2p] }
+  - { latency: first }
+  - { latency: first, by: 1s, jitter: 20ms }
   - { bandwidth: first, kBps: 100 }
   - { clock: first, jumpMs: -5000, driftPpm: 100 }
   - { corrupt: first, file: store/data.mdb, how: flipped, seed: 3 }

@@ -10,7 +10,6 @@ import { connectEngine, executeIn, listLabelled } from '../../../chaos/backends/
 import { TABLE_PREFIX } from '../../../chaos/backends/containers/nft.ts';
 import { DIRECTORY_PREFIX, isNodeOf, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
 import { clean } from '../../../chaos/clean.ts';
-import { diagnoseProcesses } from '../../../chaos/faults/diagnosis.ts';
 import type { Backend } from '../../../chaos/kernel/cluster.ts';
 import { poll } from '../../../chaos/kernel/poll.ts';
 import { newDirectory } from '../directory.ts';
@@ -31,10 +30,8 @@ interface Standing {
 /** @param saviour lease: the reaper is killed as well, and the freeze stays for `clean` */
 export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' | 'lease'): Promise<void> {
   const results = newDirectory();
-  // Disks are one more thing to leave behind. For processes, they need root.
-  const hasDisks =
-    backend === 'containers' ||
-    (await diagnoseProcesses()).some(({ kind, reason }) => kind === 'power-loss' && !reason);
+  // Disks are one more thing to leave behind.
+  const hasDisks = backend === 'containers';
   const builder = Lab.compose('docker-compose.yml')
     .use(lattice)
     .scale('node', 3)

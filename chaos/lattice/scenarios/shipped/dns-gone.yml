@@ -1,4 +1,4 @@
 # One node cannot resolve names.
 name: dns-gone
 steps:
-  - { no-dns: first, at: 500ms, for: 6s }
+  - { dns: first, at: 500ms, for: 6s }
