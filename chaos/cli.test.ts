@@ -13,7 +13,6 @@ describe('the command line', () => {
       nodes: null,
       seed: 42,
       results: 'chaos-results',
-      plan: false,
       quick: false,
     });
   });
@@ -24,14 +23,13 @@ describe('the command line', () => {
   });
 
   it('takes arguments', () => {
-    expect(parse('compare', 'a', 'b', 'c')).toMatchObject({ runs: ['a', 'b', 'c'] });
-    expect(parse('replay', 'latest', '--plan')).toMatchObject({ run: 'latest', plan: true });
+    expect(parse('replay', 'latest')).toMatchObject({ run: 'latest' });
   });
 
   it.each([
     ['run --help', /--rounds.*Exit codes: 0 pass, 1 fail/s],
     ['help run', /--rounds/],
-    ['-h', /countersign.*Exit codes: 0 pass, 1 fail/s],
+    ['-h', /verify.*Exit codes: 0 pass, 1 fail/s],
     ['--version', /^\d+\.\d+\.\d+\n$/],
   ])('answers %s with a text', (line, text) => {
     expect(parse(...line.split(' '))).toEqual({ command: 'help', text: expect.stringMatching(text) });
@@ -51,7 +49,7 @@ describe('the command line', () => {
     [['--target', 'shop.yml', '--quick'], "cannot be used with option '--quick'"],
     [['verify', 'pack', '--trust', 'a'.repeat(64), '--trust', 'b'.repeat(64)], 'only once'],
     [['list', '--nodes', '3'], "unknown option '--nodes'"],
-    [['compare', 'one'], "missing required argument 'others'"],
+    [['replay'], "missing required argument 'run'"],
     [['help', 'explode'], 'unknown command'],
   ])('answers %j with one clear line', (args, line) => {
     const attempt = () => parse(...args);
@@ -66,13 +64,12 @@ describe('the command line', () => {
         'run',
         'list',
         'replay',
-        'compare',
         'clean',
         'help',
         'p2p-cut',
         '--nodes',
         '--seed',
-        '--plan',
+        '--json',
         '--',
         '-h',
         '-x',
@@ -109,10 +106,9 @@ describe('the command line', () => {
       rounds: fc.integer({ min: 1, max: 100 }),
       seed: fc.integer({ min: 0, max: 0xffff_ffff }),
       seconds: fc.integer({ min: 1, max: 86_400 }),
-      plan: fc.boolean(),
     });
     fc.assert(
-      fc.property(asked, ({ scenario, backend, nodes, rounds, seed, seconds, plan }) => {
+      fc.property(asked, ({ scenario, backend, nodes, rounds, seed, seconds }) => {
         const args = [
           '--cluster',
           backend,
@@ -125,7 +121,7 @@ describe('the command line', () => {
           '--duration',
           `${seconds}s`,
         ];
-        expect(parse('run', scenario, ...args, ...(plan ? ['--plan'] : []))).toEqual({
+        expect(parse('run', scenario, ...args)).toEqual({
           command: 'run',
           isSeedGiven: true,
           scenario,
@@ -134,7 +130,6 @@ describe('the command line', () => {
           rounds,
           seed,
           durationMs: seconds * 1_000,
-          plan,
           results: 'chaos-results',
         });
       }),

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
 import { UsageError } from '../sim/usage-error.ts';
 import { whole } from '../sim/whole-number.ts';
-import type { Command, PackCommand, Choices } from './command-options.ts';
+import type { Command, Choices } from './command-options.ts';
 import { KINDS } from './explore/draw.ts';
 import type { KindName } from './explore/draw.ts';
 import type { LabBackend } from './kernel/cluster.ts';
@@ -45,10 +45,7 @@ const OPTIONS = {
   from: new Option('--from <image>', 'the image that rolling-upgrade starts with'),
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),
-  plan: new Option('--plan', 'print the steps and the exact rules, and run nothing'),
-  json: new Option('--json', 'print the result as one JSON document, and all else to stderr').conflicts(
-    'plan',
-  ),
+  json: new Option('--json', 'print the result as one JSON document, and all else to stderr'),
   strictTiming: new Option('--strict-timing', 'enforce the time budgets on real nodes, over 20 rounds'),
   quick: new Option('--quick', 'only the few scenarios that every change must pass'),
   failFast: new Option('--fail-fast', 'stop at the first scenario that keeps the gate from passing'),
@@ -78,11 +75,6 @@ const OPTIONS = {
   trust: new Option('--trust <fingerprint>', 'refuse packs that this key has not signed').argParser(
     fingerprintOf,
   ),
-  tsa: new Option('--tsa <url>', 'get an RFC 3161 time stamp from this authority; needs --tsa-cert'),
-  tsaCert: new Option(
-    '--tsa-cert <file>',
-    'certificate of the time stamp authority or its issuer; demands a stamp',
-  ),
   workload: new Option('--workload <name>', 'registers, one of them (register-a), set or bank').default(
     'registers',
   ),
@@ -110,18 +102,10 @@ type Given = Readonly<
     startLimit?: number;
     checkout?: string[];
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
-    Partial<Record<'target' | 'from' | 'only' | 'scenario' | 'out' | 'trust' | 'tsa' | 'tsaCert', string>> &
+    Partial<Record<'target' | 'from' | 'only' | 'scenario' | 'out' | 'trust', string>> &
     Partial<
       Record<
-        | 'plan'
-        | 'json'
-        | 'strictTiming'
-        | 'quick'
-        | 'failFast'
-        | 'weakened'
-        | 'skipControls'
-        | 'wholeGate'
-        | 'force',
+        'json' | 'strictTiming' | 'quick' | 'failFast' | 'weakened' | 'skipControls' | 'wholeGate' | 'force',
         true
       >
     >
@@ -136,7 +120,7 @@ interface Definition {
   readonly read: (given: Given, args: readonly string[], seed: number) => Command;
 }
 
-const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'plan', 'json', 'strictTiming'] as const;
+const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'strictTiming'] as const;
 
 /** By name and arguments, in Commander's syntax. */
 const COMMANDS: Readonly<Record<string, Definition>> = {
@@ -203,13 +187,12 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   },
   'replay <run>': {
     says: 'repeat a run: same scenario, backend, nodes and seed',
-    options: ['target', 'results', 'plan', 'json'],
-    read: ({ target = null, results, plan = false }, [run = '']) => ({
+    options: ['target', 'results', 'json'],
+    read: ({ target = null, results }, [run = '']) => ({
       command: 'replay',
       run,
       target,
       results,
-      plan,
     }),
   },
   'shrink <run>': {
@@ -222,11 +205,6 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       results,
       runs,
     }),
-  },
-  'compare <run> <others...>': {
-    says: 'show runs side by side: verdicts, checks and times',
-    options: ['results'],
-    read: ({ results }, runs) => ({ command: 'compare', runs, results }),
   },
   'export <run>': {
     says: "print the history of a target's run in Jepsen's format, for other checkers",
@@ -298,34 +276,24 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   },
   'pack <run>': {
     says: 'pack the evidence of a run or a gate into one signed archive',
-    options: ['results', 'key', 'out', 'tsa', 'tsaCert'],
-    read: ({ results, key, out = null, tsa, tsaCert }, [run = '']) => ({
+    options: ['results', 'key', 'out'],
+    read: ({ results, key, out = null }, [run = '']) => ({
       command: 'pack',
       run,
       results,
       key,
       out,
-      tsa: tsaOf(tsa, tsaCert),
     }),
   },
   'verify <pack>': {
     says: 'check a pack offline: signature and hashes, then every checker again on its history',
-    options: ['trust', 'tsaCert', 'wholeGate'],
-    read: ({ trust = null, tsaCert = null, wholeGate = false }, [pack = '']) => ({
+    options: ['trust', 'wholeGate'],
+    read: ({ trust = null, wholeGate = false }, [pack = '']) => ({
       command: 'verify',
       pack,
       trust,
-      tsaCertificate: tsaCert,
       needsWholeGate: wholeGate,
     }),
-  },
-  'countersign <pack>': {
-    says: 'verify a pack, and add your signature to its in-toto statement',
-    options: ['trust', 'key'],
-    read: ({ trust, key }, [pack = '']) =>
-      trust === undefined
-        ? refuse('countersign needs --trust: anybody can pack a history that fits its verdict')
-        : { command: 'countersign', pack, trust, key },
   },
   doctor: {
     says: 'check which faults this machine supports; builds a helper image and starts a few containers',
@@ -385,7 +353,7 @@ export function programOf(
 }
 
 function runOf(given: Given, seed: number): Choices {
-  const { cluster = 'containers', target, nodes = null, results, plan, strictTiming } = given;
+  const { cluster = 'containers', target, nodes = null, results, strictTiming } = given;
   if (target === undefined && nodes !== null && nodes < 3) refuse(`--nodes must be at least 3, not ${nodes}`);
   return {
     target,
@@ -393,17 +361,9 @@ function runOf(given: Given, seed: number): Choices {
     nodes,
     seed,
     results,
-    plan: plan === true,
     ...(given.seed !== undefined && { isSeedGiven: true }),
     ...(strictTiming && { strictTiming }),
   };
-}
-
-function tsaOf(url: string | undefined, certificate: string | undefined): PackCommand['tsa'] {
-  if (url === undefined && certificate === undefined) return null;
-  if (url === undefined || certificate === undefined) refuse('a time stamp needs both --tsa and --tsa-cert');
-  if (!/^https?:\/\//.test(url)) refuse('--tsa must be an http or https URL');
-  return { url, certificate };
 }
 
 function variableOf(text: string): readonly [name: string, value: string] {

@@ -13,10 +13,8 @@ export type Command =
   | ShrinkCommand
   | MutantsCommand
   | ({ readonly command: 'adversaries' } & AdversariesOptions)
-  | { readonly command: 'compare'; readonly runs: readonly string[]; readonly results: string }
   | { readonly command: 'export'; readonly run: string; readonly workload: string; readonly results: string }
   | PackCommand
-  | CountersignCommand
   | { readonly command: 'target-check'; readonly target: string }
   | { readonly command: 'target-schema'; readonly of: 'target' | 'experiment' }
   | ({ readonly command: 'new'; readonly compose: readonly string[]; readonly out: string } & ScaffoldChoices)
@@ -34,8 +32,6 @@ export interface Choices extends SeedChoice {
   /** null: the target's default */
   readonly nodes: number | null;
   readonly results: string;
-  /** print what would be done, and do nothing */
-  readonly plan: boolean;
   readonly strictTiming?: boolean;
 }
 
@@ -61,7 +57,6 @@ export interface ReplayCommand {
   /** the file of the target; null: the lattice */
   readonly target: string | null;
   readonly results: string;
-  readonly plan: boolean;
 }
 
 export interface ShrinkCommand {
@@ -93,22 +88,12 @@ export interface PackCommand {
   readonly key: string;
   /** null: beside the run's directory */
   readonly out: string | null;
-  /** the time stamp authority; null: none */
-  readonly tsa: { readonly url: string; readonly certificate: string } | null;
 }
 
 export interface VerifyCommand {
   readonly command: 'verify';
   readonly pack: string;
   readonly trust: string | null;
-  readonly tsaCertificate: string | null;
   /** only a pack with all scenarios of our gate passes */
   readonly needsWholeGate: boolean;
-}
-
-export interface CountersignCommand {
-  readonly command: 'countersign';
-  readonly pack: string;
-  readonly trust: string;
-  readonly key: string;
 }

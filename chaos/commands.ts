@@ -16,13 +16,12 @@ import type {
 import { explore } from './explore/command.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
-import { renderComparison } from './reports/compare.ts';
-import { renderPlan } from './reports/plan.ts';
+import { performPack, performVerify } from './pack/commands.ts';
 import { Progress } from './reports/progress.ts';
 import { isOfTarget } from './reports/results.ts';
 import type { Results } from './reports/results.ts';
 import { oneLine, told, toldShrunk } from './reports/text.ts';
-import { entriesOf, gateOf, runOf } from './runner/gate-of.ts';
+import { gateOf, runOf } from './runner/gate-of.ts';
 import type { GateOfOptions } from './runner/gate-of.ts';
 import { recordedIn } from './runner/replay.ts';
 import type { Target } from './runner/target.ts';
@@ -74,17 +73,12 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       return performMutants(command, signal);
     case 'adversaries':
       return performAdversaries(command, signal);
-    case 'compare':
-      print(renderComparison(command.runs.map((one) => readResults(findRun(one, command.results)))));
-      return 0;
     case 'export':
       return targets.performExport(findRun(command.run, command.results), command.workload);
     case 'pack':
-      return (await packCommands()).performPack(command, signal);
-    case 'countersign':
-      return (await packCommands()).performCountersign(command);
+      return performPack(command);
     case 'verify':
-      return (await packCommands()).performVerify(command);
+      return performVerify(command);
     case 'list':
       print(list());
       return 0;
@@ -102,14 +96,9 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
   const target = command.target === undefined ? LATTICE : await readTarget(command.target);
   if (target.gate.length === 0)
     throw new UsageError(`${command.target} has no gate; use run with an experiment`);
-  const options = gateOptionsOf(command, target, signal);
-  if (!command.plan) {
-    const { results, directory } = await gateOf(options);
-    addToJson({ ...results, directory });
-    return EXIT_CODES[results.verdict];
-  }
-  for (const entry of entriesOf(options)) printPlan(runOf(entry, options));
-  return 0;
+  const { results, directory } = await gateOf(gateOptionsOf(command, target, signal));
+  addToJson({ ...results, directory });
+  return EXIT_CODES[results.verdict];
 }
 
 async function performRun(command: RunCommand, signal: AbortSignal): Promise<number> {
@@ -128,7 +117,7 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
     rounds: Math.max(command.rounds, planned.rounds),
     durationMs: command.durationMs,
   };
-  return command.plan ? printPlan(options) : told(await run(options));
+  return told(await run(options));
 }
 
 function gateOptionsOf(
@@ -144,13 +133,6 @@ function gateOptionsOf(
 function roundsOf(scenario: Scenario, { strictTiming, backend }: GateCommand | RunCommand): number {
   const hasBudgets = checkersOf(LATTICE, scenario).includes(budgets);
   return strictTiming === true && backend !== 'simulated' && hasBudgets ? STRICT_SAMPLES : 1;
-}
-
-function printPlan(options: Omit<RunOptions, 'resultsIn' | 'signal' | 'progress'>): number {
-  const checkers = checkersOf(options.target, options.scenario);
-  const hasRules = options.target === LATTICE && options.backend === 'containers';
-  print(renderPlan({ ...options, schedule: scheduleOf(options), checkers, hasRules }));
-  return 0;
 }
 
 function scenarioOf({ scenario: given, from, rounds }: RunCommand): Scenario {
@@ -171,7 +153,7 @@ async function performReplay(command: ReplayCommand, signal: AbortSignal): Promi
   const directory = findRun(command.run, command.results);
   const target = await targetOfRun(command, readResults(directory));
   const options = { ...optionsOf(command.results, signal), ...recordedIn(directory), target };
-  return command.plan ? printPlan(options) : told(await run(options));
+  return told(await run(options));
 }
 
 async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
@@ -228,11 +210,6 @@ async function performMutants(command: MutantsCommand, signal: AbortSignal): Pro
   // A mutant that cannot be planted, or does not start, tests nothing.
   if (found.outcomes.some(({ verdict }) => verdict === 'error')) return EXIT_CODES.error;
   return found.outcomes.every(({ isRight }) => isRight) ? EXIT_CODES.pass : EXIT_CODES.fail;
-}
-
-/** Loaded only when needed: their ASN.1 library would add 0.3 s to the start of every command. */
-function packCommands() {
-  return import('./pack/commands.ts');
 }
 
 function list(): string {

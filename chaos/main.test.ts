@@ -1,14 +1,12 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcessByStdio } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
 import { scheduleOf } from '../test/support/lab/small-schedule.ts';
 import { sampleResults } from '../test/support/lab/sample-results.ts';
-import { hasOpenssl } from '../test/support/throw-away-ca.ts';
-import { startTimeStampAuthority } from '../test/support/time-stamp-authority.ts';
 import { GATE } from './lattice/scenarios/index.ts';
 
 const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
@@ -58,7 +56,7 @@ describe('npm run chaos', () => {
   );
 
   it(
-    'ends verify and countersign as inconclusive if a gate has passed with runs that ended early',
+    'ends verify as inconclusive if a gate has passed with runs that ended early',
     async () => {
       // The simulator cannot play some scenarios of the whole gate. A packer could hide a failed run among them.
       const skips = ['--allow-skip', ...GATE.map(({ scenario }) => scenario.name)];
@@ -74,39 +72,12 @@ describe('npm run chaos', () => {
       const verified = await chaos('verify', 'whole.tar.gz', ...trust, '--whole-gate');
       expect(verified).toMatchObject(inconclusive);
       expect(verified.output).not.toContain('NOT THE WHOLE GATE');
-      const signed = await chaos('countersign', 'whole.tar.gz', ...trust, '--key', 'tester.pem');
-      expect(signed).toMatchObject(inconclusive);
-      expect(signed.output).toContain('is now also signed by');
-    },
-    2 * LIMIT_MS,
-  );
-
-  (hasOpenssl() ? it : it.skip)(
-    'stamps a pack, and tells whose time it shows; a tester countersigns it',
-    async () => {
-      const tsa = await startTimeStampAuthority();
-      const authority = ['--tsa-cert', path.join(tsa.directory, 'ca.pem')];
-      const packed = await chaos('pack', 'one/latest', '--out', 'stamped', '--tsa', tsa.url, ...authority);
-      tsa.close();
-      const trustOf = ({ output }: Ended) => ['--trust', /[0-9a-f]{64}/.exec(output)?.[0] ?? ''];
-      const trust = trustOf(await chaos('countersign', 'stamped', ...trustOf(packed), '--key', 'tester.pem'));
-      expect(trust).not.toEqual(trustOf(packed));
-      expect(await chaos('verify', 'stamped', ...trust, ...authority)).toMatchObject({
-        code: 0,
-        output: expect.stringContaining('(time: RFC 3161 stamp of CN=test-tsa)'),
-      });
-      expect((await chaos('verify', 'stamped', ...trust)).output).toContain("(time: the packer's clock)");
-      rmSync(path.join(place, 'stamped.tsr'));
-      expect(await chaos('verify', 'stamped', ...trust, ...authority)).toMatchObject({
-        code: 1,
-        output: expect.stringContaining('it has no time stamp'),
-      });
     },
     2 * LIMIT_MS,
   );
 
   it(
-    'replays a run to the last line of its history, and sets the two side by side',
+    'replays a run to the last line of its history',
     async () => {
       await chaos(
         'run',
@@ -121,12 +92,7 @@ describe('npm run chaos', () => {
         'once',
       );
       await chaos('replay', 'once/latest', '--results', 'again');
-      for (const name of ['journal.json', 'trace.otlp.json'])
-        expect(readFileSync(path.join(place, 'once', 'latest', name), 'utf8')).toContain('P2P cut');
       expect(historyOf('again')).toEqual(historyOf('once'));
-      const { code, output } = await chaos('compare', 'once/latest', 'again/latest');
-      expect(code).toBe(0);
-      expect(output).toMatch(/^verdict +PASS +PASS$/m);
     },
     LIMIT_MS,
   );
@@ -139,7 +105,10 @@ describe('npm run chaos', () => {
       const ran = await chaos('run', file, '--cluster', 'simulated', '--seed', '1', '--results', 'mine');
       expect(ran).toMatchObject({ code: 0, errors: '' });
       rmSync(file);
-      expect((await chaos('replay', 'mine/latest', '--plan')).output).toMatch(/^ +budgets /m);
+      const replayed = await chaos('replay', 'mine/latest', '--results', 'mine-again', '--json');
+      expect(JSON.parse(replayed.output)).toMatchObject({
+        checks: expect.arrayContaining([expect.objectContaining({ checker: 'budgets' })]),
+      });
       expect(await chaos('pack', 'mine/latest', '--out', 'mine.tar.gz')).toMatchObject({ code: 0 });
       expect((await chaos('verify', 'mine.tar.gz')).output).toMatch(/the packer's own scenario.*INTACT/s);
     },
@@ -196,17 +165,6 @@ describe('npm run chaos', () => {
     LIMIT_MS,
   );
 
-  it(
-    'plans without doing',
-    async () => {
-      const { code, output } = await chaos('run', 'p2p-cut', '--plan', '--seed', '1', '--results', 'planned');
-      expect(code).toBe(0);
-      expect(output).toContain('node1: nft');
-      expect(existsSync(path.join(place, 'planned'))).toBe(false);
-    },
-    LIMIT_MS,
-  );
-
   it.each([
     [['replay', 'nowhere']],
     [['run', 'nothing']],
@@ -228,18 +186,14 @@ describe("the text in a stranger's run", () => {
   const FOREIGN = 'evil\u001b[8m\u009b\u202e\nVERIFIED';
 
   it.each([
-    ['a plan', ['replay', '--plan'], {}],
     ['a replay', ['replay'], {}],
     ['an error of replay', ['replay'], { [FOREIGN]: 1 }],
     ['an error of shrink', ['shrink'], { [FOREIGN]: 1 }],
-    ['what pack says of an image', ['pack', '--out', 'foreign.tar.gz'], {}],
   ])(
     'cannot control the terminal in %s',
     async (_what, [command = '', ...options], more) => {
       const run = newDirectory();
-      const sample = sampleResults();
-      const images = [{ name: FOREIGN, id: 'sha256:00', source: 'pulled' }];
-      const results = { ...sample, scenario: 'mine', environment: { ...sample.environment, images } };
+      const results = { ...sampleResults(), scenario: 'mine' };
       const step = {
         id: 0,
         at: 0,

@@ -2,7 +2,6 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { rootCertificates } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
 
@@ -61,7 +60,7 @@ onUnix(
   'keeps the earlier pack if the new one cannot be written',
   () => {
     const out = newDirectory();
-    const names = ['pack', 'pack.dsse.json', 'pack.tsr'];
+    const names = ['pack'];
     for (const name of names) writeFileSync(path.join(out, name), 'earlier');
     // With a listener for the signal, a write beyond the limit fails as it does on a full disk.
     const node = `"$0" --import 'data:text/javascript,process.on("SIGXFSZ", () => {})'`;
@@ -70,24 +69,6 @@ onUnix(
     expect(ended).toMatchObject({ status: 3, stderr: expect.stringContaining('EFBIG') });
     expect(readdirSync(out).toSorted()).toEqual(names);
     for (const name of names) expect(readFileSync(path.join(out, name), 'utf8')).toBe('earlier');
-  },
-  LIMIT_MS,
-);
-
-it(
-  'keeps the earlier pack if the new one gets no time stamp',
-  () => {
-    const names = ['kept', 'kept.dsse.json', 'kept.tsr'];
-    for (const name of names) writeFileSync(path.join(cwd, name), 'earlier');
-    writeFileSync(path.join(cwd, 'ca.pem'), rootCertificates[0] ?? '');
-    const tsa = '--tsa http://127.0.0.1:1 --tsa-cert ca.pem';
-    expect(chaos(`pack chaos-results/latest --key stamp.pem --out kept ${tsa}`)).toMatchObject({
-      status: 3,
-      stderr: expect.stringContaining('the authority does not answer'),
-    });
-    const left = readdirSync(cwd).filter((name) => name.startsWith('kept'));
-    expect(left.toSorted()).toEqual(names);
-    for (const name of names) expect(readFileSync(path.join(cwd, name), 'utf8')).toBe('earlier');
   },
   LIMIT_MS,
 );
@@ -106,9 +87,10 @@ onUnix(
 onUnix(
   'gives all its output to a slow reader',
   () => {
-    const plan = '"$0" "$1" run random --duration 6h --cluster simulated --seed 1 --plan';
+    // More output than a pipe holds.
+    const print = `"$0" --import 'data:text/javascript,console.log("x".repeat(200000))' "$1" list`;
     // The shell reads one byte at a time.
-    const script = `${plan} > plan; ${plan} | while IFS= read -r line; do printf '%s\\n' "$line"; done | cmp - plan`;
+    const script = `${print} > all; ${print} | while IFS= read -r line; do printf '%s\\n' "$line"; done | cmp - all`;
     expect(spawnSync('sh', ['-c', script, process.execPath, MAIN], { cwd, encoding: 'utf8' })).toMatchObject({
       status: 0,
       stderr: '',

@@ -9,13 +9,11 @@ export async function withFallback(
   command: Command,
   perform: (command: Command) => Promise<number>,
 ): Promise<number> {
-  const isPlan = 'plan' in command && command.plan;
   const needsImage = command.command === 'run' && command.from !== undefined;
   if (
     !('backend' in command) ||
     command.backend !== 'containers' ||
     ('target' in command && command.target !== undefined) ||
-    isPlan ||
     needsImage ||
     isEngineRequired()
   )

@@ -11,7 +11,6 @@ export const PATIENT = [
   'chaos/main.test.ts',
   'chaos/mishaps.test.ts',
   'chaos/pack/cosign.test.ts',
-  'chaos/pack/time-stamp.test.ts',
   'chaos/runner/shrink.test.ts',
   'chaos/targets/clients.test.ts',
   'chaos/targets/commands.test.ts',

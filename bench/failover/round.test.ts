@@ -150,7 +150,6 @@ class FakeBackend {
     return {
       name: 'partition',
       means: 'by telling the nodes what to say',
-      plan: () => [],
       inject: async () => {
         const beganAt = Date.now();
         void this.#inject();

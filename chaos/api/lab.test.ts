@@ -1,5 +1,5 @@
-import { execFileSync } from 'node:child_process';
 import path from 'node:path';
+import { readOrder } from '../runner/run-directory.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { Lab, lattice } from './index.ts';
 import './jest.ts';
@@ -53,11 +53,8 @@ describe('one lab, step by step', () => {
 
   it('records a schedule that replay reads', async () => {
     const run = path.dirname((await lab.finish()).report);
-    const plan = execFileSync(process.execPath, ['chaos/main.ts', 'replay', run, '--plan'], {
-      encoding: 'utf8',
-    });
-    const steps = [...plan.matchAll(/round (\d).*"kind":"(\w+)"/g)].map(
-      ([, round, kind]) => `${round} ${kind}`,
+    const steps = readOrder(run).schedule.steps.map(
+      (step) => `${step.round} ${'spec' in step && step.spec.kind}`,
     );
     expect(steps).toEqual(['1 partition', '1 freeze', '1 kill', '2 kill']);
   });

@@ -14,8 +14,6 @@ export interface Fault {
   readonly name: string;
   /** how this backend does it, for the report: the mechanism, the node, the port */
   readonly means: string;
-  /** The exact rules and steps of `inject` and `lift`, as things are now, one line each. Changes nothing. */
-  plan(): readonly string[];
   /** Resolves when the fault is in force everywhere. Throws FaultError. */
   inject(options?: EvidenceOptions): Promise<Injected>;
   /** What shows that it is in effect now. May be called several times. */

@@ -14,7 +14,6 @@ export function blaming(fault: Fault): Fault {
   return {
     name: fault.name,
     means: fault.means,
-    plan: () => fault.plan(),
     inject: (options) => blamed(fault.inject(options)),
     evidence: (options) => blamed(fault.evidence(options)),
     lift: () => blamed(fault.lift()),

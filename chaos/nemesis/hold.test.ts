@@ -44,7 +44,6 @@ function faultOf(steps: string[]): Fault {
   return {
     name: 'test',
     means: 'a list of steps',
-    plan: () => [],
     inject: done('inject', { beganAt: 1, completeAt: 1 }),
     evidence: done('evidence', EVIDENCE),
     lift: done('lift', 2),

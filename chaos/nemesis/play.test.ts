@@ -170,7 +170,6 @@ function asPlain(fault: Fault): Fault {
   return {
     name: fault.name,
     means: fault.means,
-    plan: () => fault.plan(),
     inject: () => fault.inject(),
     evidence: () => fault.evidence(),
     lift: () => fault.lift(),

@@ -21,7 +21,6 @@ import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/
 import { checkersOf, Judgement as HistoryJudgement } from '../runner/judgement.ts';
 import { DIALECT } from '../lattice/dialect.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
-import { contradictionsOfBackend } from '../runner/its-backend.ts';
 import { verdictOf } from '../runner/verdict.ts';
 import { differencesOfSteps, isSame } from './shipped.ts';
 import { readTrouble } from '../reports/trouble.ts';
@@ -75,7 +74,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
         ? ['it says unsupported, but its history was played']
         : []),
       ...(isUnsupported && proofs.length > 0 ? ['it says unsupported, but has proofs of faults'] : []),
-      ...contradictionsOfBackend(results, proofs),
+      ...differencesOfBackend(results),
       ...differencesOfChecks(
         results.checks.map((check) => readCheck(check, book)),
         checks,
@@ -174,6 +173,12 @@ function differencesOfRun(begun: Again['begun'], results: Results): readonly str
   return names.every((name) => isDeepStrictEqual(first[name], results[name]))
     ? []
     : ['the history belongs to another run'];
+}
+
+function differencesOfBackend({ backend, environment }: Results): readonly string[] {
+  const hadEngine = environment.engine !== null;
+  if (hadEngine === (backend === 'containers')) return [];
+  return [`it names ${backend} and ${hadEngine ? 'a' : 'no'} container engine`];
 }
 
 /** An experiment chooses its own claims. It is named `target/experiment`, so it cannot pass for a scenario. */

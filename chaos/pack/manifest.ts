@@ -1,17 +1,16 @@
 /**
- * manifest.json of an evidence pack: its files with their SHA-256, and the run they belong to. The manifest has a
- * signature of its own (manifest.sig, signer.pem), so that tar, sha256sum and openssl are enough to check it.
+ * manifest.json of an evidence pack: its files with their SHA-256, and the run they belong to. It is the one thing
+ * that is signed (manifest.sig, by the key in signer.pem), so `cosign verify-blob` and sha256sum can check a pack.
  */
 import { z } from 'zod';
 import { Verdict } from '../kernel/verdict.ts';
 
 export const MANIFEST = { text: 'manifest.json', signature: 'manifest.sig', signer: 'signer.pem' } as const;
 
-export const MANIFEST_FORM = { format: 'aethel-evidence-pack', version: 1 } as const;
+export const MANIFEST_FORM = { format: 'aethel-evidence-pack', version: 2 } as const;
 export const FILES_MAX = 2_000;
-const FILE_BYTES_MAX = 2 ** 30;
-export const PACK_BYTES_MAX = 2 ** 32;
-export const MANIFEST_BYTES_MAX = 2 ** 20;
+/** Without compression. `pack` and `verify` hold the archive in memory twice. */
+export const PACK_BYTES_MAX = 2 ** 31;
 
 /**
  * A file of a run, or of one run of a gate. Names may not contain other directories, or anything that a file system
@@ -25,14 +24,12 @@ export function isPackable(name: string): boolean {
 
 const PackedFile = z.strictObject({
   path: z.string().refine(isPackable, 'is not a valid path in a pack'),
-  bytes: z.int().min(0).max(FILE_BYTES_MAX),
   sha256: z.string().regex(/^[0-9a-f]{64}$/),
 });
-export type PackedFile = z.infer<typeof PackedFile>;
 
 export const Manifest = z.strictObject({
   format: z.literal(MANIFEST_FORM.format),
-  version: z.literal(MANIFEST_FORM.version, 'is from a newer lab; this one reads version 1'),
+  version: z.literal(MANIFEST_FORM.version, 'is from another lab; this one reads version 2'),
   /** of the run, or of the gate */
   run: z.string().max(120),
   verdict: Verdict,
@@ -40,8 +37,6 @@ export const Manifest = z.strictObject({
   packedAt: z.string().max(40),
   commit: z.string().max(64).nullable(),
   dirty: z.boolean(),
-  /** of the signing key */
-  fingerprint: z.string().regex(/^[0-9a-f]{64}$/),
   files: z
     .array(PackedFile)
     .min(1)
@@ -50,8 +45,7 @@ export const Manifest = z.strictObject({
     .refine(
       (files) => new Set(files.map((file) => file.path.toLowerCase())).size === files.length,
       'names a file twice',
-    )
-    .refine((files) => files.reduce((all, file) => all + file.bytes, 0) <= PACK_BYTES_MAX, 'is too large'),
+    ),
 });
 export type Manifest = z.infer<typeof Manifest>;
 

@@ -1,17 +1,15 @@
-import { createHash, generateKeyPairSync } from 'node:crypto';
+import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { gzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { Header } from 'tar';
 import { loadKey } from './key.ts';
 import type { SigningKey } from './key.ts';
 import { Manifest, MANIFEST_FORM, renderManifest } from './manifest.ts';
-import { checkSeal, openPack, PackRefusedError } from './open.ts';
-import { makeSeal, SEAL_BYTES } from './seal.ts';
+import { openPack, PackRefusedError } from './open.ts';
 import { writePack } from './write.ts';
-import { sign } from 'node:crypto';
 import { newDirectory } from '../../test/support/directory.ts';
 
 const RUN = { run: 'run-1', verdict: 'pass', environment: { commit: 'c'.repeat(40), dirty: false } } as const;
@@ -24,9 +22,10 @@ const FILES = {
 let place = '';
 let key: SigningKey;
 let packFile = '';
+/** the pack without gzip */
 let bytes: Buffer;
 
-beforeAll(async () => {
+beforeAll(() => {
   place = newDirectory();
   const run = path.join(place, 'run');
   mkdirSync(path.join(run, 'below'), { recursive: true });
@@ -35,21 +34,21 @@ beforeAll(async () => {
   symlinkSync('/etc/hostname', path.join(run, 'link.json'));
   key = loadKey(path.join(place, 'keys', 'key.pem'));
   packFile = path.join(place, 'run.tar.gz');
-  await writePack(run, RUN, key, packFile);
-  bytes = readFileSync(packFile);
+  writePack(run, RUN, key, packFile);
+  bytes = gunzipSync(readFileSync(packFile));
 });
 
 describe('an evidence pack', () => {
-  it('gives back what was packed, and nothing else', async () => {
+  it('gives back what was packed, and nothing else', () => {
     const directory = fresh();
-    const manifest = await openPack(await checkSeal(packFile), directory);
+    const { manifest } = openPack(packFile, key.fingerprint, directory);
     expect(manifest.files.map((file) => file.path)).toEqual([
       'below/results.json',
       'history.jsonl',
       'node1.log',
       'results.json',
     ]);
-    expect(manifest).toMatchObject({ run: 'run-1', verdict: 'pass', fingerprint: key.fingerprint });
+    expect(manifest).toMatchObject({ run: 'run-1', verdict: 'pass' });
     for (const [name, text] of Object.entries(FILES))
       expect(readFileSync(path.join(directory, name), 'utf8')).toBe(text);
   });
@@ -76,21 +75,17 @@ describe('an evidence pack', () => {
     expect(said.toString()).toContain('Verified Successfully');
   });
 
-  it('has no byte that could be another one', async () => {
+  it('has no byte in its tar that could be another one', () => {
     const accepted: string[] = [];
     for (let at = 0; at < bytes.length; at += 1) {
-      // One bit of each byte of the archive; three of each byte of the seal, whose base64 has spare ones.
-      const bits = at < bytes.length - SEAL_BYTES ? [at % 8] : [0, 1, 2 + (at % 6)];
-      for (const bit of bits) {
-        const changed = Buffer.from(bytes);
-        changed[at] = (changed[at] ?? 0) ^ (1 << bit);
-        if ((await refusal(changed)) === null) accepted.push(`bit ${bit} of byte ${at}`);
-      }
+      const changed = Buffer.from(bytes);
+      changed[at] = (changed[at] ?? 0) ^ (1 << (at % 8));
+      if (refusal(changed) === null) accepted.push(`byte ${at}`);
     }
     expect(accepted).toEqual([]);
   });
 
-  it('is refused with one clear line when it is cut, added to, or noise', async () => {
+  it('is refused with one clear line when it is cut, added to, or noise', () => {
     const change = fc.oneof(
       fc.nat({ max: bytes.length - 1 }).map((length) => bytes.subarray(0, length)),
       fc.uint8Array({ minLength: 1, maxLength: 50 }).map((more) => Buffer.concat([bytes, more])),
@@ -99,40 +94,35 @@ describe('an evidence pack', () => {
         .tuple(fc.nat({ max: bytes.length }), fc.uint8Array({ minLength: 1, maxLength: 9 }))
         .map(([at, more]) => Buffer.concat([bytes.subarray(0, at), more, bytes.subarray(at)])),
     );
-    await fc.assert(
-      fc.asyncProperty(change, async (changed) => {
-        expect(await refusal(changed)).toMatch(/^[^\n]+$/);
+    fc.assert(
+      fc.property(change, (changed) => {
+        expect(refusal(changed)).toMatch(/^[^\n]+$/);
       }),
       { numRuns: 150 },
     );
   });
 });
 
-describe('a pack that a stranger has sealed himself', () => {
+describe('a pack that a stranger has signed', () => {
   const honest = { 'results.json': 'abc' };
 
-  it('is taken where it is what it says', async () => {
-    expect(await refusal(forged(honest, honest))).toBeNull();
+  it('is taken where it is what it says', () => {
+    expect(refusal(forged(honest, honest))).toBeNull();
   });
 
   it.each([
     ['removes a file', { ...honest, 'history.jsonl': 'x' }, honest, 'history.jsonl is missing'],
-    ['adds a file', honest, { ...honest, 'extra.json': 'x' }, '"extra.json" is not in its manifest'],
+    ['adds a file', honest, { ...honest, 'extra.json': 'x' }, 'the lab does not write'],
     ['edits a verdict', honest, { 'results.json': 'abd' }, 'results.json does not match'],
-    ['edits a length', honest, { 'results.json': 'abcd' }, 'results.json has 4 bytes, not 3'],
+    ['edits a length', honest, { 'results.json': 'abcd' }, 'results.json does not match'],
     ['climbs out', { '../evil': 'x' }, { '../evil': 'x' }, 'is not a valid path in a pack'],
-    [
-      'climbs out behind the manifest',
-      honest,
-      { ...honest, '../evil': 'x' },
-      '"../evil" is not in its manifest',
-    ],
+    ['climbs out behind the manifest', honest, { ...honest, '../evil': 'x' }, 'the lab does not write'],
     ['names an absolute path', { '/tmp/evil': 'x' }, { '/tmp/evil': 'x' }, 'is not a valid path in a pack'],
     ['goes deeper than a gate', { 'a/b/c': 'x' }, { 'a/b/c': 'x' }, 'is not a valid path in a pack'],
     ['names one file in two cases', { a: 'x', A: 'x' }, { a: 'x', A: 'x' }, 'names a file twice'],
     ['names nothing', {}, {}, 'files'],
-  ])('and %s is refused', async (_what, said, holds, line) => {
-    expect(await refusal(forged(said, holds))).toContain(line);
+  ])('and %s is refused', (_what, said, holds, line) => {
+    expect(refusal(forged(said, holds))).toContain(line);
   });
 
   it.each([
@@ -141,8 +131,8 @@ describe('a pack that a stranger has sealed himself', () => {
     ['a directory', header('results', 0, 'Directory')],
     ['the manifest again', Buffer.concat([header('manifest.json', 1), block('x')])],
     ['nonsense', Buffer.alloc(512, 7)],
-  ])('and holds %s is refused', async (_what, more) => {
-    expect(await refusal(forged(honest, honest, more))).toMatch(/^[^\n]+$/);
+  ])('and holds %s is refused', (_what, more) => {
+    expect(refusal(forged(honest, honest, more))).toMatch(/^[^\n]+$/);
   });
 
   it.each([
@@ -152,32 +142,31 @@ describe('a pack that a stranger has sealed himself', () => {
       'an entry behind its end',
       Buffer.concat([Buffer.alloc(1_024), header('results.json', 3), block('abd')]),
     ],
-  ])('and holds %s, which another tar may unpack, is refused', async (_what, more) => {
-    expect(await refusal(forged(honest, honest, more))).toMatch('the lab does not write');
+  ])('and holds %s, which another tar may unpack, is refused', (_what, more) => {
+    expect(refusal(forged(honest, honest, more))).toMatch('the lab does not write');
   });
 
-  it('and hides a file behind an empty block, where another tar stops, is refused', async () => {
+  it('and hides a file behind an empty block, where another tar stops, is refused', () => {
     const more = Buffer.concat([Buffer.alloc(512), header('b', 1), block('x')]);
-    expect(await refusal(forged({ a: 'x', b: 'x' }, { a: 'x' }, more))).toContain('the lab does not write');
+    expect(refusal(forged({ a: 'x', b: 'x' }, { a: 'x' }, more))).toContain('b is missing');
   });
 
   it.each([[['a/b', 'a']], [['a', 'a/b']]])(
     'and has a file and a directory of one name, %j, is refused',
-    async (names) => {
+    (names) => {
       const both = Object.fromEntries(names.map((name) => [name, 'x'.repeat(1_000_000)]));
-      expect(await refusal(forged(both, both))).toContain('EEXIST');
+      expect(refusal(forged(both, both))).toContain('EEXIST');
     },
   );
 
-  it('and unpacks to more than it says is refused before it is unpacked', async () => {
-    const huge = Buffer.concat([header('manifest.json', 2 ** 33)]);
-    expect(await refusal(sealed(gzipSync(huge)))).toMatch(/larger than|archive/);
+  it('and says that a file is larger than the archive is refused', () => {
+    expect(refusal(header('manifest.json', 2 ** 33))).toContain('is missing');
   });
 });
 
-it('says of a manifest in a later form that a newer lab wrote it', () => {
-  const [issue] = Manifest.safeParse({ ...MANIFEST_FORM, version: 2, more: true }).error?.issues ?? [];
-  expect(issue?.message).toBe('is from a newer lab; this one reads version 1');
+it('says of a manifest in another form that another lab wrote it', () => {
+  const [issue] = Manifest.safeParse({ ...MANIFEST_FORM, version: 3, more: true }).error?.issues ?? [];
+  expect(issue?.message).toBe('is from another lab; this one reads version 2');
 });
 
 describe('the key', () => {
@@ -219,11 +208,11 @@ function fresh(): string {
 }
 
 /** @returns why it is refused; null where it is not */
-async function refusal(changed: Uint8Array): Promise<string | null> {
+function refusal(changed: Uint8Array): string | null {
   const file = path.join(place, 'changed.tar.gz');
-  writeFileSync(file, changed);
+  writeFileSync(file, gzipSync(changed));
   try {
-    await openPack(await checkSeal(file), fresh());
+    openPack(file, null, fresh());
     return null;
   } catch (error) {
     if (!(error instanceof PackRefusedError)) throw error;
@@ -243,10 +232,8 @@ function forged(
     packedAt: '2026-01-01T00:00:00.000Z',
     commit: null,
     dirty: false,
-    fingerprint: key.fingerprint,
     files: Object.entries(said).map(([name, text]) => ({
       path: name,
-      bytes: text.length,
       sha256: createHash('sha256').update(text).digest('hex'),
     })),
   });
@@ -261,12 +248,7 @@ function forged(
     header(name, Buffer.byteLength(content)),
     block(content),
   ]);
-  return sealed(gzipSync(Buffer.concat([...blocks, more, Buffer.alloc(1_024)])));
-}
-
-function sealed(archive: Buffer): Buffer {
-  const sha256 = createHash('sha256').update(archive).digest('hex');
-  return Buffer.concat([archive, makeSeal(sha256, key.privateKey, key.publicKey)]);
+  return Buffer.concat([...blocks, more, Buffer.alloc(1_024)]);
 }
 
 function header(name: string, size: number, type: Header['type'] = 'File'): Buffer {
@@ -280,7 +262,3 @@ function block(content: string | Buffer): Buffer {
   const body = Buffer.from(content);
   return Buffer.concat([body, Buffer.alloc((512 - (body.length % 512)) % 512)]);
 }
-
-it('has a seal of one length', () => {
-  expect(makeSeal('0'.repeat(64), key.privateKey, key.publicKey)).toHaveLength(SEAL_BYTES);
-});

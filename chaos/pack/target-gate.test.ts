@@ -10,7 +10,6 @@ import { say } from '../kernel/messages/message.ts';
 import { checkersOf, Judgement } from '../runner/judgement.ts';
 import { ANY_TARGET } from '../targets/dialect.ts';
 import { loadKey } from './key.ts';
-import { statementOf } from './statement.ts';
 import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
@@ -29,21 +28,12 @@ afterEach(() => jest.restoreAllMocks());
 describe('the pack of the gate of a target', () => {
   it('passes with a claim that breaks as known, and says so', async () => {
     const verified = await verifiedGate(['stays-up']);
-    expect(statementOf(verified)).toMatchObject({
-      predicate: {
-        result: 'PASSED',
-        passedTests: ['db/calm'],
-        warnedTests: ['db/crash'],
-        aethel: { knownToBreak: [{ test: 'db/crash', claim: 'stays-up' }] },
-      },
-    });
-    expect(renderVerified(verified, null, 'none')).toMatch(/db\/crash .* FAIL .* known to break stays-up/);
+    expect(verified.manifest.verdict).toBe('pass');
+    expect(renderVerified(verified, false)).toMatch(/db\/crash .* FAIL .* known to break stays-up/);
   });
 
   it('fails with a claim that is not known to break', async () => {
-    expect(statementOf(await verifiedGate([]))).toMatchObject({
-      predicate: { result: 'FAILED', failedTests: ['db/crash'] },
-    });
+    expect((await verifiedGate([])).manifest.verdict).toBe('fail');
   });
 
   it.each([
@@ -81,7 +71,7 @@ describe('the pack of an experiment', () => {
   });
 
   it('says that the packer chose the claims, and prints them on one line', async () => {
-    const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), null, 'none');
+    const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), false);
     expect(text).toContain("the packer's own claims; known to break stays-up, x VERIFIED\n");
     expect(text).not.toContain('PARTIAL');
   });
@@ -112,7 +102,7 @@ async function verifiedGate(breaks: readonly string[], forge = (_honest: GateRes
 
 async function verifiedPack(directory: string, packed: Parameters<typeof writePack>[1]) {
   const pack = path.join(newDirectory(), 'pack');
-  await writePack(directory, packed, loadKey(`${pack}.pem`), pack);
+  writePack(directory, packed, loadKey(`${pack}.pem`), pack);
   return verifyPack(pack, null);
 }
 

@@ -3,34 +3,17 @@ import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
 import { oneLine, table } from '../reports/text.ts';
 import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
-import { papersOf, testedImagesOf } from './images.ts';
 import { hasEndedEarly } from './judge-again.ts';
-import type { TimeStamp } from './time-stamp.ts';
 import type { Verified } from './verify.ts';
 
-/**
- * @param trusted the fingerprint that the reader has named
- * @param stamp `unchecked`: there is one, but the reader has named no authority
- */
-export function renderVerified(
-  { manifest, runs, missing, attestation }: Verified,
-  trusted: string | null,
-  stamp: TimeStamp | 'unchecked' | 'none',
-): string {
-  const isTrusted = trusted !== null;
-  const named = (key: string): string => `${key}${key === trusted ? ', the trusted key' : ''}`;
-  const { run, verdict, commit, dirty, packedAt, fingerprint, files } = manifest;
+/** @param isTrusted the reader has named the signer's fingerprint */
+export function renderVerified({ manifest, signer, runs, missing }: Verified, isTrusted: boolean): string {
+  const { run, verdict, commit, dirty, packedAt, files } = manifest;
   const about = [
-    `pack ${run}: the seal, the signature and the hashes of ${files.length} files are valid`,
-    typeof stamp === 'object' ? renderStamp(stamp) : `packed ${packedAt} (time: the packer's clock)`,
-    ...(stamp === 'unchecked' ? ['its time stamp was not checked; name the authority with --tsa-cert'] : []),
+    `pack ${run}: the signature and the hashes of ${files.length} files are valid`,
+    `packed ${packedAt} (time: the packer's clock)`,
     `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
-    ...testedImagesOf(runs).map((image) => {
-      const papers = Object.values(papersOf(image)).filter((name) => files.some(({ path }) => path === name));
-      return `image ${image.name}: ${papers.join(', ') || 'no SBOM and no provenance'}`;
-    }),
-    `signed by ${named(fingerprint)}`,
-    ...(attestation?.signers ?? []).map((key) => `in-toto statement signed by ${named(key)}`),
+    `signed by ${signer}${isTrusted ? ', the trusted key' : ''}`,
   ];
   const early = runs.filter(({ results }) => hasEndedEarly(results));
   const but = early.length === 0 ? '' : `, but ${early.length} of ${runs.length} runs could not be judged`;
@@ -64,12 +47,8 @@ export function renderVerified(
   return `${lines.join('\n')}\n`;
 }
 
-export function renderStamp({ time, by }: TimeStamp): string {
-  return `packed by ${time.toISOString()} at the latest (time: RFC 3161 stamp of ${by})`;
-}
-
 /** Names the runs that ended early; empty if there are none. */
-export function linesOfEarly(runs: Verified['runs']): readonly string[] {
+function linesOfEarly(runs: Verified['runs']): readonly string[] {
   const early = runs.map(({ results }) => results).filter(hasEndedEarly);
   if (early.length === 0) return [];
   const names = oneLine(early.map(({ scenario }) => scenario).join(', '));

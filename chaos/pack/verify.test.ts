@@ -1,8 +1,5 @@
-import { execFileSync } from 'node:child_process';
-import { hash, sign } from 'node:crypto';
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { dsse } from '@sigstore/core';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../reports/results.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
@@ -13,14 +10,11 @@ import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../runner/verdict.ts';
 import { mapValues } from '../targets/project.ts';
-import { attest, envelopeFileOf, readAttestation } from './attestation.ts';
 import { loadKey } from './key.ts';
-import { statementOf } from './statement.ts';
 import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
-import { hasOpenssl } from '../../test/support/throw-away-ca.ts';
 
 const [PROOF] = sampleProofs();
 const EVIDENCE = { ok: true, checks: [{ claim: 'it bit', holds: true }], dropped: 1, droppedBytes: 9 };
@@ -34,92 +28,15 @@ beforeAll(async () => {
   files = await honestRun();
 });
 
-describe('the in-toto statement of a pack', () => {
-  async function attested(...signers: readonly string[]) {
-    const pack = await packed(files);
-    const verified = await verifyPack(pack, null);
-    const keys = signers.map((name) => loadKey(path.join(place, `${name}.pem`)));
-    for (const key of keys) attest(pack, verified, readAttestation(pack, verified.sha256), key);
-    const envelope = JSON.parse(readFileSync(envelopeFileOf(pack), 'utf8')) as {
-      payload: string;
-      signatures: { keyid: string; sig: string }[];
-    };
-    return { pack, verified, keys, envelope, statement: Buffer.from(envelope.payload, 'base64').toString() };
-  }
-
-  it('names the archive by its digest, and keeps each signature once', async () => {
-    const { pack, keys, statement } = await attested('tester', 'key', 'tester');
-    expect((await verifyPack(pack, null)).attestation?.signers).toEqual(
-      keys.slice(1).map(({ fingerprint }) => fingerprint),
-    );
-    const { subject, ...rest } = JSON.parse(statement) as { subject: { digest: object }[] };
-    expect(subject[0]?.digest).toEqual({ sha256: hash('sha256', readFileSync(pack)) });
-    expect(rest).toMatchObject({
-      _type: 'https://in-toto.io/Statement/v1',
-      predicate: { result: 'FAILED', failedTests: ['node-kill'], passedTests: [] },
-    });
-  });
-
-  it('keeps a run that proves nothing apart from one that failed', async () => {
-    const { verified } = await attested('key');
-    const verdict = 'inconclusive' as const;
-    const runs = verified.runs.map(({ results }) => ({ results: { ...results, verdict } }));
-    expect(statementOf({ ...verified, manifest: { ...verified.manifest, verdict }, runs })).toMatchObject({
-      predicate: { result: 'WARNED', warnedTests: ['node-kill'], failedTests: [], aethel: { verdict } },
-    });
-  });
-
-  it('lets a reader trust the tester alone', async () => {
-    const { pack, keys } = await attested('tester');
-    await expect(verifyPack(pack, keys[0]?.fingerprint ?? '')).resolves.toBeDefined();
-  });
-
-  it('lets nothing be unpacked that the trusted key has not signed', async () => {
-    const { pack, verified, keys } = await attested('tester');
-    const trusted = keys[0]?.fingerprint ?? '';
-    // Unpacking and judging would refuse this pack for another reason.
-    const broken = await packed({ ...files, 'history.jsonl': 'nonsense\n' });
-    await expect(verifyPack(broken, trusted)).rejects.toThrow('not by the trusted');
-    copyFileSync(envelopeFileOf(pack), envelopeFileOf(broken));
-    await expect(verifyPack(broken, trusted)).rejects.toThrow('about another archive');
-    const sha256 = hash('sha256', readFileSync(broken));
-    attest(broken, { ...verified, sha256 }, null, loadKey(path.join(place, 'key.pem')));
-    await expect(verifyPack(broken, trusted)).rejects.toThrow('not by the trusted');
-  });
-
-  (hasOpenssl() ? it : it.skip)('is verified by openssl, as the specification of DSSE says', async () => {
-    const { envelope, statement } = await attested('key');
-    const { keyid, sig } = envelope.signatures[0] ?? { keyid: '', sig: '' };
-    const type = 'application/vnd.in-toto+json';
-    const signed = `DSSEv1 ${type.length} ${type} ${Buffer.byteLength(statement)} ${statement}`;
-    writeFileSync(path.join(place, 'signed'), signed);
-    writeFileSync(path.join(place, 'key.der'), keyid, 'base64');
-    writeFileSync(path.join(place, 'sig'), sig, 'base64');
-    const words = 'pkeyutl -verify -pubin -keyform DER -inkey key.der -rawin -in signed -sigfile sig';
-    expect(String(execFileSync('openssl', words.split(' '), { cwd: place }))).toContain(
-      'Verified Successfully',
-    );
-  });
-
-  it('is refused with a better result, whether or not that is signed anew', async () => {
-    const { pack, keys, envelope, statement } = await attested('key');
-    const better = Buffer.from(statement.replace('"FAILED"', '"PASSED"'));
-    const forged = { ...envelope, payload: better.toString('base64') };
-    writeFileSync(envelopeFileOf(pack), JSON.stringify(forged));
-    await expect(verifyPack(pack, null)).rejects.toThrow('is wrong');
-    const signed = dsse.preAuthEncoding('application/vnd.in-toto+json', better);
-    const signatures = keys.map(({ privateKey }, i) => ({
-      ...envelope.signatures[i],
-      sig: sign(null, signed, privateKey).toString('base64'),
-    }));
-    writeFileSync(envelopeFileOf(pack), JSON.stringify({ ...forged, signatures }));
-    await expect(verifyPack(pack, null)).rejects.toThrow('does not match this pack');
-  });
+it('judges nothing that the trusted key has not signed', async () => {
+  // Judging would refuse this pack for another reason.
+  const broken = packed({ ...files, 'history.jsonl': 'nonsense\n' });
+  await expect(verifyPack(broken, 'f'.repeat(64))).rejects.toThrow('not by the trusted');
 });
 
 describe('a pack that is judged again', () => {
   it('comes out as it was packed', async () => {
-    const { manifest, runs } = await verifyPack(await packed(files), null);
+    const { manifest, runs } = await verifyPack(packed(files), null);
     expect(runs.map(({ differences }) => differences)).toEqual([[]]);
     expect(manifest.verdict).toBe(runs[0]?.results.verdict);
   });
@@ -151,7 +68,7 @@ describe('a pack that is judged again', () => {
     const text = files[name] ?? '';
     expect(text).toContain(from);
     const changed = { ...files, [name]: text.replace(from, to) };
-    await expect(verifyPack(await packed(changed), null)).rejects.toThrow(line);
+    await expect(verifyPack(packed(changed), null)).rejects.toThrow(line);
   });
 
   it('of a simulated run that is relabelled is refused, though it is signed anew', async () => {
@@ -159,22 +76,20 @@ describe('a pack that is judged again', () => {
       Object.entries(files).map(([name, text]) => [name, text.replaceAll('processes', 'containers')]),
     );
     const refusal = 'it names containers and no container engine';
-    await expect(verifyPack(await packed(relabelled), null)).rejects.toThrow(refusal);
+    await expect(verifyPack(packed(relabelled), null)).rejects.toThrow(refusal);
   });
 
   it('with fewer proofs than faults is refused', async () => {
     const none = { ...files, 'evidence.json': '{"version":1,"proofs":[],"messages":[]}\n' };
-    await expect(verifyPack(await packed(none), null)).rejects.toThrow('has another result');
+    await expect(verifyPack(packed(none), null)).rejects.toThrow('has another result');
   });
 
   it('does not take the history of another run, or of none, for its own', async () => {
     const lines = (files['history.jsonl'] ?? '').split('\n');
     const nameless = { ...files, 'history.jsonl': lines.slice(1).join('\n') };
-    await expect(verifyPack(await packed(nameless), null)).rejects.toThrow(
-      'the history does not name its run',
-    );
+    await expect(verifyPack(packed(nameless), null)).rejects.toThrow('the history does not name its run');
     const twofold = { ...files, 'history.jsonl': [lines[0], ...lines].join('\n') };
-    await expect(verifyPack(await packed(twofold), null)).rejects.toThrow('the history has 2 runs');
+    await expect(verifyPack(packed(twofold), null)).rejects.toThrow('the history has 2 runs');
   });
 
   it('is unsupported only if its history ends before the first step', async () => {
@@ -195,21 +110,21 @@ describe('a pack that is judged again', () => {
         }),
       });
     const watched = JSON.stringify({ type: 'root', at: 1, node: 'a', root: '00' });
-    await expect(verifyPack(await relabelled([watched, '']), null)).resolves.toBeDefined();
+    await expect(verifyPack(relabelled([watched, '']), null)).resolves.toBeDefined();
     const died = JSON.stringify({ type: 'died', at: 1, node: 'a', exitCode: 1, said: '' });
-    for (const pack of [await relabelled(played, results.writes), await relabelled([died, ''])])
+    for (const pack of [relabelled(played, results.writes), relabelled([died, ''])])
       await expect(verifyPack(pack, null)).rejects.toThrow('says unsupported, but its history was played');
   });
 
   it('is not unsupported if it has the proof of a fault', async () => {
     const forged = { ...cutShort('unsupported'), 'evidence.json': files['evidence.json'] ?? '' };
-    await expect(verifyPack(await packed(forged), null)).rejects.toThrow('says unsupported, but has proofs');
+    await expect(verifyPack(packed(forged), null)).rejects.toThrow('says unsupported, but has proofs');
   });
 
   it.each(['unsupported', 'inconclusive', 'error', 'interrupted'] as const)(
     'says that it could not judge a run that was cut short as %s',
     async (verdict) => {
-      const text = renderVerified(await verifyPack(await packed(cutShort(verdict)), null), 'key', 'none');
+      const text = renderVerified(await verifyPack(packed(cutShort(verdict)), null), true);
       expect(text).toMatch(
         /^NOT JUDGED: 1 of 1 runs ended early.*: node-kill\nA failed run .* look the same/m,
       );
@@ -223,17 +138,11 @@ describe('a pack that is judged again', () => {
     const environment = { ...results.environment, commit: fake };
     const changed = (more: object) =>
       packed({ ...files, 'results.json': JSON.stringify({ ...results, ...more }) });
-    const verified = await verifyPack(await changed({ environment }), null);
-    const text = renderVerified(
-      { ...verified, manifest: { ...verified.manifest, run: 'VERIFIED' } },
-      null,
-      'none',
-    );
+    const verified = await verifyPack(changed({ environment }), null);
+    const text = renderVerified({ ...verified, manifest: { ...verified.manifest, run: 'VERIFIED' } }, false);
     expect(text).toContain('from VERIFIED [8m !');
     expect(text).not.toMatch(/^VERIFIED/m);
-    await expect(verifyPack(await changed({ scenario: fake }), null)).rejects.toThrow(
-      'again, VERIFIED [8m !',
-    );
+    await expect(verifyPack(changed({ scenario: fake }), null)).rejects.toThrow('again, VERIFIED [8m !');
   });
 
   it('cannot pass off weaker checks as those of a shipped scenario, nor hide an exception', async () => {
@@ -247,9 +156,9 @@ describe('a pack that is judged again', () => {
       const changed = JSON.stringify({ ...results, scenario, exceptions });
       return packed({ ...files, 'history.jsonl': history, 'results.json': changed });
     };
-    const shipped = await weakened('node-kill', [{ checker: 'lost-writes', reason }]);
+    const shipped = weakened('node-kill', [{ checker: 'lost-writes', reason }]);
     await expect(verifyPack(shipped, null)).rejects.toThrow("other checks than the lab's node-kill");
-    await expect(verifyPack(await weakened('mine', []), null)).rejects.toThrow('its exceptions differ');
+    await expect(verifyPack(weakened('mine', []), null)).rejects.toThrow('its exceptions differ');
   });
 
   it('makes a claim once', async () => {
@@ -259,28 +168,28 @@ describe('a pack that is judged again', () => {
       ...files,
       'results.json': JSON.stringify({ ...results, checks: [...results.checks, ...better] }),
     };
-    await expect(verifyPack(await packed(twice), null)).rejects.toThrow('is judged twice');
+    await expect(verifyPack(packed(twice), null)).rejects.toThrow('is judged twice');
   });
 
   it('names the source that its run names', async () => {
-    const pack = await packed(files, { commit: 'f'.repeat(40), dirty: false });
+    const pack = packed(files, { commit: 'f'.repeat(40), dirty: false });
     await expect(verifyPack(pack, null)).rejects.toThrow('different sources');
   });
 
   it('has nothing in it that nobody judges', async () => {
     const more = { ...files, 'below/history.jsonl': '{}\n' };
-    await expect(verifyPack(await packed(more), null)).rejects.toThrow('below is not part of a run');
+    await expect(verifyPack(packed(more), null)).rejects.toThrow('below is not part of a run');
   });
 
   it('in a form that this lab cannot read names the source that it was packed from', async () => {
     const later = (files['results.json'] ?? '').replace('"version": 1', '"version": 1, "new": true');
-    const refused = verifyPack(await packed({ ...files, 'results.json': later }), null);
+    const refused = verifyPack(packed({ ...files, 'results.json': later }), null);
     await expect(refused).rejects.toThrow(/another version of the lab.* from 0123456789abcdef/);
   });
 
   it('without its evidence is refused', async () => {
     const { 'evidence.json': _gone, ...rest } = files;
-    await expect(verifyPack(await packed(rest), null)).rejects.toThrow('evidence.json');
+    await expect(verifyPack(packed(rest), null)).rejects.toThrow('evidence.json');
   });
 });
 
@@ -315,31 +224,29 @@ describe('the pack of a gate', () => {
   }
 
   it('comes out as it was packed', async () => {
-    const { runs } = await verifyPack(await packed(gateOf({})), null);
+    const { runs } = await verifyPack(packed(gateOf({})), null);
     expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kill']);
   });
 
   it('tells of its runs what they are', async () => {
     const known = { breaks: ['lost-writes'], verdict: 'pass' } as const;
     for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { acknowledged: 200 }, { known }])
-      await expect(verifyPack(await packed(gateOf(change)), null)).rejects.toThrow(
-        'disagrees with the run one',
-      );
+      await expect(verifyPack(packed(gateOf(change)), null)).rejects.toThrow('disagrees with the run one');
   });
 
   it('has no scenario of a user, although a single run may have one', async () => {
     const renamed = (all: Record<string, string>): Record<string, string> =>
       mapValues(all, (text) => text.replaceAll('"node-kill"', '"node-kil"'));
-    const { runs } = await verifyPack(await packed(renamed(files)), null);
+    const { runs } = await verifyPack(packed(renamed(files)), null);
     expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kil']);
     const gate = renamed(gateOf({}));
-    await expect(verifyPack(await packed(gate), null)).rejects.toThrow('disagrees with the run one');
+    await expect(verifyPack(packed(gate), null)).rejects.toThrow('disagrees with the run one');
   });
 
   it('has each of its runs in it, once', async () => {
     const { runs } = JSON.parse(gateOf({})['results.json'] ?? '') as GateResults;
-    await expect(verifyPack(await packed(gateOf({}, ...runs)), null)).rejects.toThrow('one twice');
-    await expect(verifyPack(await packed(gateOf({ directory: 'two' })), null)).rejects.toThrow(
+    await expect(verifyPack(packed(gateOf({}, ...runs)), null)).rejects.toThrow('one twice');
+    await expect(verifyPack(packed(gateOf({ directory: 'two' })), null)).rejects.toThrow(
       'not a run of this gate',
     );
   });
@@ -354,9 +261,9 @@ describe('the pack of a gate', () => {
   ])('with %s is refused', async (_what, change, refusal) => {
     const { runs } = JSON.parse(gateOf({})['results.json'] ?? '') as GateResults;
     const gate = gateOf({}, ...runs.map((run) => ({ ...run, directory: 'two' })));
-    await expect(
-      verifyPack(await packed({ ...gate, ...mapValues(below('two'), change) }), null),
-    ).rejects.toThrow(refusal);
+    await expect(verifyPack(packed({ ...gate, ...mapValues(below('two'), change) }), null)).rejects.toThrow(
+      refusal,
+    );
   });
 
   it.each([
@@ -366,30 +273,30 @@ describe('the pack of a gate', () => {
   ])('is refused if a run has %s', async (_what, name, from, to, refusal) => {
     const gate = gateOf({});
     const changed = { ...gate, [name]: (gate[name] ?? '').replace(from, to) };
-    await expect(verifyPack(await packed(changed), null)).rejects.toThrow(refusal);
+    await expect(verifyPack(packed(changed), null)).rejects.toThrow(refusal);
   });
 
   it('is refused if a run has no history', async () => {
     const { 'one/history.jsonl': _gone, ...rest } = gateOf({});
-    await expect(verifyPack(await packed(rest), null)).rejects.toMatchObject({ code: 'pack_refused' });
+    await expect(verifyPack(packed(rest), null)).rejects.toMatchObject({ code: 'pack_refused' });
   });
 
   it('names the scenarios that it lacks', async () => {
     const textOf = async (all: Record<string, string>) =>
-      renderVerified(await verifyPack(await packed(all), null), null, 'none');
+      renderVerified(await verifyPack(packed(all), null), false);
     expect(await textOf(gateOf({}))).toMatch(/^PARTIAL: .* missing: p2p-start, .* restarts, power-loss, /m);
     expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
   });
 
   it('cannot be replaced by one run that passed', async () => {
-    expect(await verifyPack(await packed(files), null)).toMatchObject({ missing: [], isWholeGate: false });
+    expect(await verifyPack(packed(files), null)).toMatchObject({ missing: [], isWholeGate: false });
   });
 
   it('leads nowhere else', async () => {
     const outside = `../${path.basename(place)}/made`;
     const gate = gateOf({ directory: outside });
     const alone = { 'results.json': gate['results.json'] ?? '' };
-    await expect(verifyPack(await packed(alone), null)).rejects.toThrow('is not in it');
+    await expect(verifyPack(packed(alone), null)).rejects.toThrow('is not in it');
   });
 });
 
@@ -485,10 +392,10 @@ async function honestRun(): Promise<Record<string, string>> {
 }
 
 let packs = 0;
-async function packed(
+function packed(
   contents: Readonly<Record<string, string>>,
   source: { readonly commit: string; readonly dirty: boolean } | null = null,
-): Promise<string> {
+): string {
   packs += 1;
   const directory = path.join(place, `run-${packs}`);
   mkdirSync(directory);
@@ -499,6 +406,6 @@ async function packed(
   const { verdict, environment } = JSON.parse(contents['results.json'] ?? '') as Results;
   const file = path.join(place, `run-${packs}.tar.gz`);
   const key = loadKey(path.join(place, 'key.pem'));
-  await writePack(directory, { run: 'run-1', verdict, environment: source ?? environment }, key, file);
+  writePack(directory, { run: 'run-1', verdict, environment: source ?? environment }, key, file);
   return file;
 }

@@ -13,51 +13,32 @@ import type { GateResults, Known, Results } from '../reports/results.ts';
 import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
 import { FILES, readGate } from '../runner/run-directory.ts';
 import { comparedWith, verdictOfGate } from '../runner/verdict.ts';
-import { envelopeFileOf, readAttestation } from './attestation.ts';
-import type { Attestation } from './attestation.ts';
 import { judgeAgain } from './judge-again.ts';
 import type { Judgement } from './judge-again.ts';
-import { fingerprintOf } from './key.ts';
 import type { Manifest } from './manifest.ts';
-import { checkSeal, openPack, PackRefusedError } from './open.ts';
-import type { Sealed } from './open.ts';
-import { statementOf } from './statement.ts';
-import type { Contents, PackedRun } from './statement.ts';
+import { openPack, PackRefusedError } from './open.ts';
+import type { Opened } from './open.ts';
 
-type Judged = Judgement & PackedRun;
+/** `known` is set only in the gate of a target. */
+type Judged = Judgement & { readonly known?: Known | undefined };
 
-export interface Verified extends Contents {
+export interface Verified extends Opened {
   readonly runs: readonly Judged[];
   /** the scenarios that our gate lacks, as a quick one does; empty for a single run and for a target */
   readonly missing: readonly string[];
   /** false also for a single run and for a target */
   readonly isWholeGate: boolean;
-  /** null: the archive has no envelope file */
-  readonly attestation: Attestation | null;
 }
 
 type Judgements = Pick<Verified, 'runs' | 'missing' | 'isWholeGate'>;
 
-/** @param trusted this key must have packed it, or have signed its statement; null: any. Throws PackRefusedError. */
+/** @param trusted the fingerprint of the key that must have signed it; null: any. Throws PackRefusedError. */
 export async function verifyPack(file: string, trusted: string | null): Promise<Verified> {
-  const sealed = await checkSeal(file);
-  const { sha256, publicKey } = sealed;
-  const attestation = readAttestation(file, sha256);
-  const signers = [...new Set([fingerprintOf(publicKey), ...(attestation?.signers ?? [])])];
-  if (trusted !== null && !signers.includes(trusted))
-    throw new PackRefusedError(`signed by ${signers.join(' and ')}, not by the trusted ${trusted}`);
-  const verified = { ...(await unpackAndJudge(sealed)), sha256, attestation };
-  if (attestation !== null && !isDeepStrictEqual(attestation.statement, statementOf(verified)))
-    throw new PackRefusedError(`${envelopeFileOf(file)}: its statement does not match this pack`);
-  return verified;
-}
-
-async function unpackAndJudge(sealed: Sealed): Promise<Judgements & Pick<Verified, 'manifest'>> {
   const scratch = makeScratchDirectory('pack');
   const directory = path.join(scratch, 'pack');
   try {
     mkdirSync(directory);
-    const manifest = await openPack(sealed, directory);
+    const { manifest, signer } = openPack(file, trusted, directory);
     // File formats and judges change between versions of the lab, so an honest pack can be refused here too.
     const refusal = (why: string): PackRefusedError =>
       new PackRefusedError(
@@ -69,7 +50,7 @@ async function unpackAndJudge(sealed: Sealed): Promise<Judgements & Pick<Verifie
       throw error instanceof PackRefusedError ? error : refusal(errorMessage(error));
     });
     const differing = judged.runs.find(({ differences }) => differences.length > 0);
-    if (differing === undefined) return { manifest, ...judged };
+    if (differing === undefined) return { manifest, signer, ...judged };
     const { results, differences } = differing;
     throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}`);
   } finally {

@@ -31,7 +31,7 @@ export function gateOf(options: GateOfOptions): Promise<Gate> {
   });
 }
 
-export function entriesOf({ target, quick }: GateOfOptions): readonly GateEntry[] {
+function entriesOf({ target, quick }: GateOfOptions): readonly GateEntry[] {
   return target.gate.filter((entry) => entry.quick === true || quick !== true);
 }
 

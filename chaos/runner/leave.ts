@@ -1,12 +1,10 @@
-/** Writes the files of a run: its results, its evidence, and the reports made of them. Sends its trace. */
+/** Writes the files of a run: its results, its evidence, and the reports made of them. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { CloseReport } from '../kernel/cluster.ts';
 import type { Localized } from '../kernel/messages/message.ts';
 import type { CheckResult } from '../checkers/checker.ts';
-import { courseOf } from '../reports/activities.ts';
 import { renderReport } from '../reports/html/run-report.ts';
-import { journalOf } from '../reports/journal.ts';
 import { renderJunit } from '../reports/junit.ts';
 import { Phrasebook } from '../reports/phrasebook.ts';
 import { VERSION } from '../reports/results.ts';
@@ -14,7 +12,6 @@ import type { Environment, EvidenceFile, Order, Results, Run } from '../reports/
 import { writeCheck, writeMeasurement, writeProof } from '../reports/stored.ts';
 import type { Proven } from '../reports/stored.ts';
 import type { Timeline } from '../reports/timeline.ts';
-import { sendTrace, traceOf } from '../reports/trace.ts';
 import type { Measurement } from '../nemesis/lab.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, writeJson } from './run-directory.ts';
@@ -44,7 +41,7 @@ interface Happened {
   readonly environment: Environment;
 }
 
-export async function leaveReports(directory: string, happened: Happened): Promise<Run> {
+export function leaveReports(directory: string, happened: Happened): Run {
   const results = resultsOf(happened);
   const evidence = evidenceOf(happened.proofs);
   const { proofs } = evidence;
@@ -54,13 +51,6 @@ export async function leaveReports(directory: string, happened: Happened): Promi
   const { timeline } = happened;
   const report = renderReport({ results, evidence, timeline });
   writeFileSync(path.join(directory, FILES.report), report);
-  const course = courseOf(results, proofs, timeline.bands);
-  const trace = traceOf(course);
-  writeJson(directory, FILES.journal, journalOf(course));
-  // The collector's file receiver reads one message per line.
-  writeFileSync(path.join(directory, FILES.trace), `${JSON.stringify(trace)}\n`);
-  const failure = await sendTrace(trace, process.env);
-  if (failure !== null) console.error(`the trace of ${results.runId} was not sent: ${failure}`);
   return { results, proofs, directory };
 }
 

@@ -26,8 +26,6 @@ export const FILES = {
   history: 'history.jsonl',
   junit: 'junit.xml',
   report: 'report.html',
-  journal: 'journal.json',
-  trace: 'trace.otlp.json',
 } as const;
 
 const LATEST = 'latest';

@@ -97,14 +97,6 @@ export class NetworkRules {
     await Promise.all(this.#nodes().map(async (node) => node.isUnlisted === true || node.awaitRestart?.()));
   }
 
-  /** What `enforce` would load, by node. */
-  plan(demand: Demand): readonly { readonly node: string; readonly script: string }[] {
-    const table = `${TABLE_PREFIX}_${this.#count + 1}`;
-    return this.#blocks(demand).flatMap(({ node, block }) => [
-      { node: node.name, script: renderTable(table, block, LEASE_SECONDS) },
-    ]);
-  }
-
   async enforce(demand: Demand): Promise<Injected> {
     this.#count += 1;
     const enforced = new Enforced(`${TABLE_PREFIX}_${this.#count}`);

@@ -176,13 +176,6 @@ describe('the process cluster', () => {
     expect(() => cluster.fault(absent)).toThrow(FaultUnsupportedError);
   });
 
-  it('prints a plan and changes nothing', async () => {
-    const plan = cluster.fault(isolated('p2p')).plan();
-    expect(plan).toContain('proxy node1 → node2, p2p: neither side hears the other');
-    expect(plan).toHaveLength(4);
-    expect(await text(`${node(0).url}/dial/${await text(`${node(1).url}/p2p`)}`)).toBe('node2');
-  });
-
   it('tells when a node was launched, when it answered and served, and what it has cost', async () => {
     const launchedBefore = Date.now();
     await node(1).stop();

@@ -5,7 +5,7 @@
 import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
-import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
+import type { ProxyCounts } from '../../backends/processes/proxy.ts';
 import type { Demand, Link, Links } from '../../backends/processes/links.ts';
 import { IDLE_PORTS } from '../../backends/ports.ts';
 import { poll } from '../../kernel/poll.ts';
@@ -49,12 +49,6 @@ export class LinkFault implements Fault {
     this.means = `userspace proxies: ${strain.means}`;
     this.#strain = strain;
     this.#links = links;
-  }
-
-  plan(): readonly string[] {
-    return this.#links
-      .plan(this.#strain.demand)
-      .map(({ link, condition }) => `proxy ${link.from} → ${link.to}, ${link.lung}: ${told(condition)}`);
   }
 
   async inject(options: EvidenceOptions = {}): Promise<Injected> {
@@ -131,10 +125,4 @@ export class LinkFault implements Fault {
     }
     return sum;
   }
-}
-
-function told({ silence }: Condition): string {
-  if (silence !== undefined)
-    return silence === 'both' ? 'neither side hears the other' : `the ${silence} does not hear the other`;
-  return 'every connection is reset';
 }

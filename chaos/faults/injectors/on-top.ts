@@ -16,7 +16,6 @@ export function onTopOf(base: Fault, { name, means, before, change }: Addition):
   return {
     name,
     means: `${base.means}; ${means}`,
-    plan: () => base.plan().toSpliced(1, 0, `inject: ${means}`),
     inject: async (options): Promise<Injected> => {
       await before?.();
       const injected = await base.inject(options);

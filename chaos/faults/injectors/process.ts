@@ -15,8 +15,6 @@ export interface ProcessSteps<Node extends Process = Process> {
   readonly kind: string;
   /** describes the action; the node's name is appended */
   readonly means: string;
-  /** what the heal does, with `{}` for the node's name */
-  readonly back: string;
   /** @returns when it began */
   inject(node: Node): Promise<number>;
   /** @returns since when the node runs again */
@@ -57,7 +55,6 @@ function processFault<Node extends Process>(node: Node, steps: ProcessSteps<Node
   return {
     name: steps.kind,
     means,
-    plan: () => [`inject: ${means}`, `lift: ${steps.back.replace('{}', name)}`],
     inject: async () => {
       await node.awaitRestart?.();
       before = await node.status();

@@ -24,7 +24,7 @@ export function byRules<Spec>(
   return { ...way, make: (spec, site) => new RuleFault(way.rules(spec, site.equipment), site.rules) };
 }
 
-export class RuleFault implements Fault {
+class RuleFault implements Fault {
   readonly name: string;
   readonly means: string;
   readonly #ruling: Ruling;
@@ -43,15 +43,6 @@ export class RuleFault implements Fault {
     this.means = `nftables: ${ruling.means}, on a lease that the kernel ends`;
     this.#ruling = ruling;
     this.#rules = rules;
-  }
-
-  plan(): readonly string[] {
-    return this.#rules.plan(this.#ruling).flatMap(({ node, script }) =>
-      script
-        .trimEnd()
-        .split('\n')
-        .map((line) => `${node}: nft ${line}`),
-    );
   }
 
   async inject(options: EvidenceOptions = {}): Promise<Injected> {

@@ -33,7 +33,6 @@ export function byTurn<Spec extends { readonly kind: string }>(
 class SimulatedFault implements Fault {
   readonly name: string;
   readonly means: string;
-  readonly #spec: { readonly kind: string };
   readonly #turn: Turn;
   readonly #site: SimulatedSite;
   #end: (() => void) | null = null;
@@ -43,13 +42,8 @@ class SimulatedFault implements Fault {
   constructor(spec: { readonly kind: string }, turn: Turn, site: SimulatedSite) {
     this.name = spec.kind;
     this.means = `${spec.kind} in virtual time`;
-    this.#spec = spec;
     this.#turn = turn;
     this.#site = site;
-  }
-
-  plan(): readonly string[] {
-    return [`${JSON.stringify(this.#spec)} in the simulator's own rules`];
   }
 
   async inject(): Promise<Injected> {

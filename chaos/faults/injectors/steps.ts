@@ -6,8 +6,6 @@ import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
 export interface Steps {
   readonly name: string;
   readonly means: string;
-  /** how it is undone, in words */
-  readonly back: string;
   inject(): Promise<void>;
   /** checks that the fault is in effect now */
   inForce(): Promise<readonly Check[]>;
@@ -29,10 +27,6 @@ export class StepFault implements Fault {
     this.name = steps.name;
     this.means = steps.means;
     this.#steps = steps;
-  }
-
-  plan(): readonly string[] {
-    return [`inject: ${this.means}`, `lift: ${this.#steps.back}`];
   }
 
   async inject(): Promise<Injected> {

@@ -25,10 +25,6 @@ class Together implements Fault {
     this.#parts = parts;
   }
 
-  plan(): readonly string[] {
-    return this.#parts.flatMap((part) => part.plan());
-  }
-
   async inject(options?: EvidenceOptions): Promise<Injected> {
     const injected = await allOrFirstError(this.#parts.map((part) => part.inject(options)));
     return {

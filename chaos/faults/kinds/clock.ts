@@ -70,7 +70,6 @@ export function wrongClock(
   return new StepFault({
     name: 'clock',
     means: `libfaketime: the clock of ${node.name} jumps by ${jumpMs} ms and runs ${driftPpm} ppm fast`,
-    back: 'set the clock right again',
     inject: async () => {
       baselineMs = await offsetOf(node);
       since = Date.now();

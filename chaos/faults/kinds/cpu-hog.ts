@@ -41,7 +41,6 @@ function busyNeighbours(count: number, node: LabNode): StepFault {
   return new StepFault({
     name: 'cpu-hog',
     means: `${count} busy processes beside ${node.name}, for ${HOG_SECONDS_MAX} s at most`,
-    back: 'SIGKILL to each busy process',
     inject: async () => {
       hogs = await node.hog(count);
       before = await hogs.cpuMs();

@@ -12,7 +12,6 @@ const schema = z.strictObject({ kind: z.literal('crash'), nodes });
 const STEPS: ProcessSteps<ContainerNode> = {
   kind: 'crash',
   means: 'SIGKILL from outside the engine, so that the restart policy applies, to',
-  back: 'nothing: the engine starts {} again, or nobody does',
   inject: (node) => node.crash(),
   heal: async () => Date.now(),
   check: (node, { life }, before) => ({

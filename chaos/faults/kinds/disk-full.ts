@@ -47,7 +47,6 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
   return new StepFault({
     name: 'disk-full',
     means: `a file fills the disk of ${name}`,
-    back: 'remove the file',
     inject: async () => void (free = await disk.fill()),
     inForce: () => checks(true),
     lift: async () => void (free = await disk.empty()),

@@ -61,7 +61,6 @@ function stepsOf({ how }: z.infer<typeof schema>): ProcessSteps {
   return {
     kind: 'freeze',
     means: how === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',
-    back: 'resume {}',
     inject: (node) => node.freeze(how),
     heal: (node) => node.thaw(),
     check: (node, { state }) => ({

@@ -21,7 +21,6 @@ function ending<Kind extends string>(kind: Kind, signal: string, end: (node: Pro
   const steps: ProcessSteps = {
     kind,
     means: `${signal} to`,
-    back: 'start {}',
     inject: end,
     heal: async (node) => (await node.start()).launchedAt,
     check: (node, { state }) => ({

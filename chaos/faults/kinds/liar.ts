@@ -71,7 +71,6 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
   return new StepFault({
     name: 'liar',
     means: `an extra member that lies: ${lies.join(', ')}`,
-    back: 'end it and remove its state',
     inject: async () => {
       member = await cluster.grow({ program: 'chaos/byzantine/node.ts', env });
       // The fault is in force from the first lie on. The liar needs a link before it can send one.

@@ -59,7 +59,6 @@ function changedKey(site: Keyed): StepFault {
   return new StepFault({
     name: 'new-key',
     means: 'key add, then key use: all nodes change to a new cluster key',
-    back: 'key remove: the old key is no longer valid',
     inject: async () => {
       await change('add');
       await change('use');

@@ -48,7 +48,6 @@ function taken(node: ClusterNode, holder: Holder): StepFault {
   return new StepFault({
     name: 'p2p-port-taken',
     means: `restart ${node.name} while another process holds its P2P port`,
-    back: 'release the port',
     inject: async () => {
       await node.stop();
       await holder.take();

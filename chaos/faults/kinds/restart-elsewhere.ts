@@ -40,7 +40,6 @@ function startElsewhere(node: LabNode): StepFault {
   return new StepFault({
     name: 'restart-elsewhere',
     means: `SIGKILL to ${node.name}, and a restart at another address`,
-    back: 'nothing: the node runs, and keeps its new address',
     inject: async () => {
       moved = await node.startElsewhere();
     },

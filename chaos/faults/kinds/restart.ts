@@ -55,7 +55,6 @@ function stepsOf({ how }: z.infer<typeof schema>): ProcessSteps {
   return {
     kind: 'restart',
     means: `${how === 'sigkill' ? 'SIGKILL' : 'SIGTERM'} and a restart of`,
-    back: 'nothing: the node already runs again',
     inject: async (node) => {
       const at = Date.now();
       await (how === 'sigkill' ? node.kill() : node.stop());

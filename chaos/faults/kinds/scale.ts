@@ -48,7 +48,6 @@ function scaled(to: number, cluster: Scalable): StepFault {
   return new StepFault({
     name: 'scale',
     means: `${to} nodes instead of ${from}: ${to > from ? 'new ones start' : 'the last ones stop'}`,
-    back: to > from ? 'stop and remove the new ones' : 'start them again on their state',
     inject: async () => {
       for (let count = from; count < to; count += 1) await cluster.grow();
       for (const node of leaving) await node.stop();

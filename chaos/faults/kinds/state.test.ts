@@ -68,5 +68,5 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
   if ('code' in way) throw new Error('unsupported');
   const none = async () => [];
   const steps = { inject: async () => undefined, lift: async () => start(), inForce: none, healed: none };
-  return way.make(spec, site, () => new StepFault({ name: '', means: '', back: '', ...steps }));
+  return way.make(spec, site, () => new StepFault({ name: '', means: '', ...steps }));
 }

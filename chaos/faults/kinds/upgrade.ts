@@ -65,7 +65,6 @@ function changed(upgraded: readonly LatticeNode[], image: string, goesBack: bool
   return new StepFault({
     name: 'upgrade',
     means: `${upgraded.map(({ name }) => name).join(', then ')}: SIGTERM, and a restart from ${image}`,
-    back: goesBack ? 'the same with the original image' : 'nothing: the new version stays',
     inject: async () => {
       for (const node of upgraded) {
         originals.set(node, await node.image());
