@@ -1,6 +1,6 @@
 import type { Digest } from '../node/protocol/ids.ts';
 import type { DatedEvent, LatticeEvent } from '../node/protocol/events.ts';
-import { emptyView, reduce, rootsOf, STORY_LINES_MAX } from './view.ts';
+import { emptyView, reduce, rootsOf } from './view.ts';
 import type { ClusterView, NodeView, StatusSnapshot, ViewEvent } from './view.ts';
 
 const ROOT_A = 'a'.repeat(64) as Digest;
@@ -88,31 +88,6 @@ describe('what a watcher knows of a cluster', () => {
     ]);
     expect(view.writes).toEqual({ acknowledged: 2, failed: 1 });
     expect(node(view, 'n2').writes).toEqual({ acknowledged: 1, failed: 1 });
-  });
-
-  it('shows a fault from its injection to its healing, once', () => {
-    const fault = (state: 'injected' | 'healed'): ViewEvent => ({
-      type: 'fault',
-      at: 1,
-      node: 'n1',
-      fault: 'p2p cut',
-      state,
-    });
-    const hurt = after([announce('n1'), fault('injected'), fault('injected')]);
-    expect(node(hurt, 'n1').faults).toEqual(['p2p cut']);
-    expect(node(reduce(hurt, fault('healed')), 'n1').faults).toEqual([]);
-  });
-
-  it('keeps its story bounded, the newest lines last', () => {
-    const lines = Array.from({ length: STORY_LINES_MAX + 5 }, (_, i): ViewEvent => ({
-      type: 'story',
-      at: i,
-      kind: 'step',
-      text: String(i),
-    }));
-    const view = after(lines);
-    expect(view.story).toHaveLength(STORY_LINES_MAX);
-    expect(view.story.at(-1)?.text).toBe(String(STORY_LINES_MAX + 4));
   });
 
   it('ignores nodes that were never announced, and never goes back in time', () => {

@@ -1,7 +1,7 @@
 /**
  * What an observer knows of a cluster, and one pure function that applies each event to it.
  *
- * The terminal table, the page and the server behind it share this function, so they cannot disagree. Times are the
+ * The page and the server behind it share this function, so they cannot disagree. Times are the
  * observer's wall clock in ms since the epoch, given with every event.
  */
 import type { Cause, DatedEvent, LatticeEvent, LinkState, SyncMode } from '../node/protocol/events.ts';
@@ -39,8 +39,6 @@ export interface NodeView {
   /** how records arrived, counted since it was first observed */
   readonly arrivals: Readonly<Record<Cause, number>>;
   readonly writes: WriteCount;
-  /** active faults on this node, oldest first */
-  readonly faults: readonly string[];
   /** number of the newest event from this node's process */
   readonly lastEventId: number | null;
 }
@@ -82,13 +80,6 @@ interface WriteCount {
   readonly failed: number;
 }
 
-/** One line of the demo's story: what it tries, or the result. */
-export interface StoryLine {
-  readonly at: number;
-  readonly kind: 'step' | 'result' | 'problem';
-  readonly text: string;
-}
-
 export interface ClusterView {
   readonly startedAt: number;
   /** time of the newest event */
@@ -96,8 +87,6 @@ export interface ClusterView {
   /** in the order in which they were announced */
   readonly nodes: readonly NodeView[];
   readonly writes: WriteCount;
-  /** oldest first, at most `STORY_LINES_MAX` */
-  readonly story: readonly StoryLine[];
 }
 
 export type ViewEvent = { readonly at: number } & (
@@ -114,24 +103,15 @@ export type ViewEvent = { readonly at: number } & (
   | { readonly type: 'lattice'; readonly node: string; readonly dated: DatedEvent }
   | { readonly type: 'reach'; readonly node: string; readonly reach: 'up' | 'down' }
   | { readonly type: 'write'; readonly node: string; readonly outcome: 'acknowledged' | 'failed' }
-  | {
-      readonly type: 'fault';
-      readonly node: string;
-      readonly fault: string;
-      readonly state: 'injected' | 'healed';
-    }
-  | { readonly type: 'story'; readonly kind: StoryLine['kind']; readonly text: string }
   | { readonly type: 'clock' }
 );
-
-export const STORY_LINES_MAX = 200;
 
 /** Enough for two seconds at thirty writes a second. */
 const ROOTS_KEPT = 64;
 const ROOTS_KEPT_MS = 4000;
 
 export function emptyView(startedAt: number): ClusterView {
-  return { startedAt, now: startedAt, nodes: [], writes: NO_WRITES, story: [] };
+  return { startedAt, now: startedAt, nodes: [], writes: NO_WRITES };
 }
 
 /** Events of unknown nodes only change the time. */
@@ -162,15 +142,6 @@ export function reduce(view: ClusterView, event: ViewEvent): ClusterView {
         ...node,
         writes: counted(node.writes, event.outcome),
       }));
-    case 'fault':
-      return withNode(dated, event.node, (node) => {
-        const others = node.faults.filter((fault) => fault !== event.fault);
-        return { ...node, faults: event.state === 'injected' ? [...others, event.fault] : others };
-      });
-    case 'story': {
-      const line = { at: event.at, kind: event.kind, text: event.text };
-      return { ...dated, story: [...view.story, line].slice(-STORY_LINES_MAX) };
-    }
     case 'clock':
       return dated;
   }
@@ -198,7 +169,6 @@ function announced(name: string, url: string): NodeView {
     roots: [],
     arrivals: NO_ARRIVALS,
     writes: NO_WRITES,
-    faults: [],
     lastEventId: null,
   };
 }

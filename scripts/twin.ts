@@ -11,8 +11,8 @@ import { fileURLToPath } from 'node:url';
 import { LatticeClient } from '../chaos/backends/client.ts';
 import { poll } from '../chaos/kernel/poll.ts';
 import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
-import { renderLine } from '../dashboard/table.ts';
-import { emptyView, reduce } from '../dashboard/view.ts';
+import { emptyView, reduce, rootsOf } from '../dashboard/view.ts';
+import type { ClusterView } from '../dashboard/view.ts';
 import { IdentityResponse } from '../node/http/schemas.ts';
 import { NodeChild, NodeEndedError } from './twin/child.ts';
 import { meet } from './twin/meeting.ts';
@@ -191,9 +191,20 @@ async function stay(
         status ? { type: 'status', ...about, status } : { type: 'reach', ...about, reach: 'down' },
       );
     }
-    console.log(renderLine(view, 'en'));
+    console.log(lineOf(view));
     await sleep(LINE_EVERY_MS, undefined, { signal });
   }
+}
+
+/** `12.5 s · one root | a P2P 01234567 | b down` */
+function lineOf(view: ClusterView): string {
+  const age = `${((view.now - view.startedAt) / 1000).toFixed(1)} s`;
+  const roots = rootsOf(view).length;
+  const nodes = view.nodes.map(({ name, reach, said }) => {
+    if (reach === 'down') return `${name} down`;
+    return said === null ? `${name} starting` : `${name} ${said.mode} ${said.root.slice(0, 8)}`;
+  });
+  return [`${age} · ${roots === 1 ? 'one root' : `${roots} roots`}`, ...nodes].join(' | ');
 }
 
 process.exitCode = await main(parseTwinArgs(process.argv.slice(2)));

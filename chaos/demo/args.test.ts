@@ -4,7 +4,7 @@ describe('the command line of the demo', () => {
   it('opens the page of five nodes on the usual port, unless told otherwise', () => {
     const usual = {
       kind: 'run',
-      show: 'page',
+      once: false,
       cluster: 'processes',
       nodes: 5,
       zones: [],
@@ -13,14 +13,13 @@ describe('the command line of the demo', () => {
       language: 'en',
     };
     expect(parseDemoArgs([], {})).toEqual(usual);
-    expect(parseDemoArgs(['--terminal'], {})).toEqual({ ...usual, show: 'terminal' });
     expect(parseDemoArgs(['--port', '7100'], {})).toEqual({ ...usual, port: 7100 });
     expect(parseDemoArgs(['--allow-host', 'Box:80'], {})).toEqual({ ...usual, allowedHosts: ['box'] });
     expect(parseDemoArgs(['--cluster', 'compose'], {})).toEqual({ ...usual, cluster: 'compose' });
-    expect(parseDemoArgs(['--once', '--nodes', '3', '--lang', 'pt'], {})).toEqual({
+    expect(parseDemoArgs(['--once', '--nodes', '4', '--lang', 'pt'], {})).toEqual({
       ...usual,
-      show: 'once',
-      nodes: 3,
+      once: true,
+      nodes: 4,
       language: 'pt',
     });
   });
@@ -42,7 +41,7 @@ describe('the command line of the demo', () => {
   });
 
   it.each([
-    [['--nodes', '2', '--once']],
+    [['--nodes', '3', '--once']],
     [['--nodes', '3']],
     [['--nodes', '11']],
     [['--nodes', '3.5']],

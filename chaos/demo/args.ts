@@ -13,10 +13,8 @@ type DemoCluster = (typeof CLUSTERS)[number];
 export type DemoArgs =
   | {
       readonly kind: 'run';
-      /**
-       * `page`: the control room; `terminal`: the story in the terminal; `once`: the same, but ends after the verdict
-       */
-      readonly show: 'page' | 'terminal' | 'once';
+      /** plays the tour without a page, and ends with its verdict */
+      readonly once: boolean;
       /** where the nodes run: processes and containers are started here, those of docker compose already run */
       readonly cluster: DemoCluster;
       readonly nodes: number;
@@ -30,8 +28,6 @@ export type DemoArgs =
   | { readonly kind: 'help'; readonly language: Language }
   | { readonly kind: 'mistake'; readonly language: Language; readonly message: string };
 
-/** One node loses a lung, another one is killed, and a third must remain for them to talk to. */
-const NODES_MIN = 3;
 /** A node takes about 120 MB and a share of two cores. */
 const NODES_MAX = 10;
 /** Processes reach each other through proxies of the demo, four for each pair. Containers need none. */
@@ -53,7 +49,6 @@ export function parseDemoArgs(
   });
   let values: {
     once?: boolean;
-    terminal?: boolean;
     help?: boolean;
     nodes?: string;
     zones?: string;
@@ -72,11 +67,9 @@ export function parseDemoArgs(
   const language = lang ?? localized;
   if (values.help === true) return { kind: 'help', language };
   const count = /^[0-9]{1,3}$/.test(nodes) ? Number(nodes) : Number.NaN;
-  const show = values.once === true ? 'once' : values.terminal === true ? 'terminal' : 'page';
-  const most = values.cluster === 'containers' && show === 'page' ? CONTAINERS_MAX : NODES_MAX;
-  if (show === 'page' && count < LEDGER_NODES_MIN) return mistake(DEMO_WORDS[language].tooFewNodes, language);
-  if (!(count >= NODES_MIN && count <= most))
-    return mistake(`--nodes ${nodes}: ${NODES_MIN}–${most}`, language);
+  const most = values.cluster === 'containers' ? CONTAINERS_MAX : NODES_MAX;
+  if (count < LEDGER_NODES_MIN) return mistake(DEMO_WORDS[language].tooFewNodes, language);
+  if (!(count <= most)) return mistake(`--nodes ${nodes}: ${LEDGER_NODES_MIN}–${most}`, language);
   const port =
     values.port === undefined ? null : Number(/^[0-9]{1,5}$/.test(values.port) ? values.port : 'NaN');
   if (port !== null && !(port <= PORT_MAX)) return mistake(`--port ${values.port}: 0–${PORT_MAX}`, language);
@@ -90,7 +83,16 @@ export function parseDemoArgs(
   const allowedHosts = hosts.flatMap((host) => hostNameOf(host) ?? []);
   if (allowedHosts.length < hosts.length)
     return mistake(`--allow-host ${hosts.join(' ')}: demo.example.org`, language);
-  return { kind: 'run', show, cluster, nodes: count, zones, port, allowedHosts, language };
+  return {
+    kind: 'run',
+    once: values.once === true,
+    cluster,
+    nodes: count,
+    zones,
+    port,
+    allowedHosts,
+    language,
+  };
 }
 
 /** Spreads the nodes evenly over zones. @returns null unless `text` is a number from 2 to `nodes` */
@@ -102,7 +104,6 @@ function zonesOf(text: string, nodes: number): readonly string[] | null {
 
 const OPTIONS = {
   once: { type: 'boolean' },
-  terminal: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
   nodes: { type: 'string' },
   zones: { type: 'string' },

@@ -81,8 +81,6 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       });
     case 'node':
     case 'status':
-    case 'fault':
-    case 'story':
       return { ...room, cluster: reduce(room.cluster, event) };
   }
 }

@@ -11,12 +11,16 @@ import { ISSUED } from './payers.ts';
 import { Room } from './room.ts';
 import type { RoomModules } from './room.ts';
 import { listenOn, roomApp } from './server.ts';
-import type { TourPace } from './tour.ts';
 
 export interface RoomSite {
   readonly cluster: Cluster;
   /** the zone of each node; empty: no zones */
   readonly zones: readonly string[];
+  readonly words: DemoWords;
+  readonly print: (line: string) => void;
+}
+
+export interface PageOptions extends Pick<RoomSite, 'words' | 'print'> {
   readonly page: PageFiles;
   /** null: the usual one, or one of the next that is free */
   readonly port: number | null;
@@ -24,50 +28,48 @@ export interface RoomSite {
   readonly host: string;
   /** names under which a browser may reach it, besides those of loopback */
   readonly allowedHosts: readonly string[];
-  readonly words: DemoWords;
-  readonly tell: (line: string) => void;
-  readonly pace?: TourPace;
 }
 
 const PORT = 7000;
 const PORTS_TRIED = 20;
 
-/** Resolves after the signal. Throws if no port is free. */
-export async function openRoom(site: RoomSite, signal: AbortSignal): Promise<void> {
-  const { cluster, zones, words, tell } = site;
+/** Runs a ledger on the cluster until `use` ends. */
+export async function withLedger<T>(
+  site: RoomSite,
+  signal: AbortSignal,
+  use: (modules: RoomModules) => Promise<T>,
+): Promise<T> {
+  const { cluster, zones, words, print } = site;
   if (cluster.nodes.length < LEDGER_NODES_MIN) throw new Error(words.tooFewNodes);
   const layout = layoutOf(
     cluster.nodes.map(({ name }) => name),
     zones,
   );
-  const died = ({ node, said }: Death): void => tell(words.broken(`${node}: ${said}`));
+  const died = ({ node, said }: Death): void => print(words.broken(`${node}: ${said}`));
   const ledger = await Ledger.start({ cluster, sites: layout.sites, issued: ISSUED, signal, died });
   try {
-    await serve(site, { cluster, ledger, layout }, signal);
+    return await use({ cluster, ledger, layout });
   } finally {
     await ledger.close();
   }
 }
 
-async function serve(site: RoomSite, modules: RoomModules, signal: AbortSignal): Promise<void> {
-  const { page, words, tell } = site;
+/** Serves the page. Resolves after the signal. Throws if no port is free. */
+export async function openRoom(modules: RoomModules, site: PageOptions, signal: AbortSignal): Promise<void> {
+  const { page, words, print } = site;
   const token = randomBytes(24).toString('base64url');
   const feed: Feed = new Feed(() => room.view);
-  const room = new Room(
-    modules,
-    (event) => feed.append(event),
-    site.pace === undefined ? {} : { pace: site.pace },
-  );
+  const room = new Room(modules, (event) => feed.append(event));
   const app = roomApp({ page, feed, desk: room }, { token, hosts: site.allowedHosts });
   const ports = site.port === null ? Array.from({ length: PORTS_TRIED }, (_, i) => PORT + i) : [site.port];
   const server = await listenOn(app, site.host, ports);
   try {
-    if (site.port === null && server.port !== PORT) tell(words.portTaken(PORT, server.port));
-    tell(words.open(`http://127.0.0.1:${server.port}`));
+    if (site.port === null && server.port !== PORT) print(words.portTaken(PORT, server.port));
+    print(words.open(`http://127.0.0.1:${server.port}`));
     const { directory, processes } = modules.ledger;
-    tell(words.ledger(directory));
+    print(words.ledger(directory));
     for (const { site: name, url } of processes)
-      tell(`  ${name}  curl ${url}/accounts -H "Authorization: Bearer $(cat ${directory}/token)"`);
+      print(`  ${name}  curl ${url}/accounts -H "Authorization: Bearer $(cat ${directory}/token)"`);
     await room.run(signal);
   } finally {
     feed.close();
