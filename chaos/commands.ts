@@ -31,7 +31,6 @@ import { run, scheduleOf } from './runner/run.ts';
 import type { RunOptions } from './runner/run.ts';
 import { failedIn, shrinkRun } from './runner/shrink.ts';
 import { addToJson } from './kernel/json-output.ts';
-import { english } from './kernel/messages/message.ts';
 import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
 import { EXIT_CODES } from './kernel/verdict.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './lattice/scenarios/index.ts';
@@ -215,7 +214,7 @@ async function performMutants(command: MutantsCommand, signal: AbortSignal): Pro
 function list(): string {
   const gate = new Map(GATE.map(({ scenario, quick }) => [scenario.name, quick ? 'quick' : 'gate']));
   return [...SCENARIOS.values()]
-    .map(({ name, says }) => `${name.padEnd(18)} ${(gate.get(name) ?? '').padEnd(6)} ${english(says)}`)
+    .map(({ name, says }) => `${name.padEnd(18)} ${(gate.get(name) ?? '').padEnd(6)} ${says}`)
     .join('\n');
 }
 

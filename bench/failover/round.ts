@@ -5,7 +5,6 @@
  *   fault ─ detected ─ mode switched ─ first write crosses          lifted ─ first link ─ back in P2P ─ roots equal
  */
 import type { Evidence, Injected } from '../../chaos/kernel/fault.ts';
-import { english } from '../../chaos/kernel/messages/message.ts';
 import { injectAndHeal } from '../../chaos/nemesis/inject.ts';
 import type { SyncMode } from '../../node/protocol/events.ts';
 import type { ProbeWrite } from './write-probe.ts';
@@ -115,7 +114,7 @@ export async function runRound(observed: ObservedCluster, options: RoundOptions)
     falseSwitches: timeline.falseSwitches(beganAt),
     refused: probe.refused - refusedBefore + (localWrite === null ? 1 : 0),
     failedChecks: [...proofs, gone].flatMap(({ checks }) =>
-      checks.filter(({ holds }) => !holds).map(({ claim }) => english(claim)),
+      checks.filter(({ holds }) => !holds).map(({ claim }) => claim),
     ),
     timedOut,
   };

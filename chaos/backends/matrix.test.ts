@@ -1,4 +1,3 @@
-import { say } from '../kernel/messages/message.ts';
 import { checkMatrix } from './matrix.ts';
 
 describe('a matrix of probes', () => {
@@ -6,7 +5,7 @@ describe('a matrix of probes', () => {
     let looks = 0;
     const check = await checkMatrix(async () => [{ isAsWanted: (looks += 1) > 1, found: 'late' }], 'one');
     expect(check).toEqual({
-      claim: say('evidence.probes-right', { count: 1, everything: 'one', looks: 2 }),
+      claim: 'all 1 probes found the expected result (one; attempts: 2)',
       holds: true,
     });
   });

@@ -2,9 +2,7 @@
  * A matrix of probes, which must find exactly the connections that all active faults intend to be dead. On a busy
  * machine, a single answer may be late.
  */
-import { say } from '../kernel/messages/message.ts';
 import type { Check } from '../kernel/fault.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 
 const LOOKS_MAX = 3;
 
@@ -15,10 +13,7 @@ export interface Cell {
 }
 
 /** @param look runs all probes once. @param everything describes what is probed */
-export async function checkMatrix(
-  look: () => Promise<readonly Cell[]>,
-  everything: Localized,
-): Promise<Check> {
+export async function checkMatrix(look: () => Promise<readonly Cell[]>, everything: string): Promise<Check> {
   for (let looks = 1; ; looks += 1) {
     const cells = await look();
     const unlike = cells.filter(({ isAsWanted }) => !isAsWanted);
@@ -26,8 +21,8 @@ export async function checkMatrix(
     return {
       claim:
         unlike.length === 0
-          ? say('evidence.probes-right', { count: cells.length, everything, looks })
-          : say('evidence.probes-wrong', { found: unlike.map(({ found }) => found) }),
+          ? `all ${cells.length} probes found the expected result (${everything}; attempts: ${looks})`
+          : `probes found: ${unlike.map(({ found }) => found).join('; ')}`,
       // A matrix without probes proves nothing.
       holds: unlike.length === 0 && cells.length > 0,
     };

@@ -3,7 +3,6 @@
  * machine has. `breakable` (../faults/cluster.ts) turns it into a `LabCluster`.
  */
 import type { ClusterNode, LabBackend, Machines } from '../kernel/cluster.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { NodeClient } from './client.ts';
 
 /** The two ways between nodes, each with a port of its own. */
@@ -33,7 +32,7 @@ export type Need = 'clocks' | 'disks';
 
 export interface Equipment {
   /** for each need, why it is missing; null: it is there */
-  readonly lacks: Readonly<Record<Need, Localized | null>>;
+  readonly lacks: Readonly<Record<Need, string | null>>;
   readonly hasImage: (name: string) => boolean;
   readonly portRoles: readonly string[];
   /** A target's project, or one that somebody else started. Only the faults for any project are possible. */

@@ -4,14 +4,12 @@
  * nothing.
  */
 import type { HistoryLine } from '../history/line.ts';
-import { say } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { PromiseId } from '../kernel/promises.ts';
 
 export interface Checker {
   /** kebab-case, for files and tables */
   readonly name: string;
-  readonly claim: Localized;
+  readonly claim: string;
   /** the promises that a pass supports, and a failure breaks */
   readonly promises?: readonly PromiseId[];
   /** it judges what simulated nodes do not have, and gives no result there */
@@ -31,7 +29,7 @@ export interface Checking {
 export interface Finding {
   readonly verdict: 'pass' | 'fail' | 'unknown';
   /** what the checker saw, in one line */
-  readonly detail: Localized;
+  readonly detail: string;
   /** the first few */
   readonly violations: readonly Violation[];
   /** counts and times by name; the name ends in the unit */
@@ -42,7 +40,7 @@ export interface Finding {
 
 /** Something that contradicts the claim, with the time and the node to look at. */
 export interface Violation {
-  readonly what: Localized;
+  readonly what: string;
   /** on the history's clock; null: no particular time */
   readonly at: number | null;
   readonly node: string | null;
@@ -50,30 +48,30 @@ export interface Violation {
 
 export interface CheckResult extends Finding {
   readonly checker: string;
-  readonly claim: Localized;
+  readonly claim: string;
 }
 
 const VIOLATIONS_SHOWN = 10;
 
 export function judged(
   violations: readonly Violation[],
-  detail: Localized,
+  detail: string,
   numbers: Readonly<Record<string, number>> = {},
 ): Finding {
   return {
     verdict: violations.length === 0 ? 'pass' : 'fail',
-    detail: violations.length === 0 ? detail : say('checked.against', { count: violations.length, detail }),
+    detail: violations.length === 0 ? detail : `violations: ${violations.length}; ${detail}`,
     violations: violations.slice(0, VIOLATIONS_SHOWN),
     numbers,
   };
 }
 
-export function unknown(reason: Localized): Finding {
+export function unknown(reason: string): Finding {
   return { verdict: 'unknown', detail: reason, violations: [] };
 }
 
 /** Whether something has happened, and what to say if it has not. */
-export type Condition = readonly [hasHappened: boolean, missing: Localized];
+export type Condition = readonly [hasHappened: boolean, missing: string];
 
 /**
  * States what must have happened at least once for a pass to mean anything. A failure stands in any case.
@@ -83,7 +81,7 @@ export type Condition = readonly [hasHappened: boolean, missing: Localized];
 export function sometimes(finding: Finding, ...conditions: readonly Condition[]): Finding {
   const missing = conditions.flatMap(([hasHappened, what]) => (hasHappened ? [] : [what]));
   if (finding.verdict !== 'pass' || missing.length === 0) return finding;
-  return { ...finding, verdict: 'unknown', detail: say('checked.untested', { missing }) };
+  return { ...finding, verdict: 'unknown', detail: `too little was tested: ${missing.join('; ')}` };
 }
 
 /** Gives every line to several checkers, and collects their findings. */

@@ -3,13 +3,12 @@
  * so that a timeout means a broken node and not a slow machine.
  */
 import type { HistoryLine, LineOf } from '../history/line.ts';
-import { say } from '../kernel/messages/message.ts';
 import { judged, sometimes } from './checker.ts';
 import type { Checker, Finding, Checking } from './checker.ts';
 
 export const limits: Checker = {
   name: 'limits',
-  claim: say('claim.limits'),
+  claim: 'no step exceeds its hard time limit',
   begin: () => new Limits(),
 };
 
@@ -24,11 +23,14 @@ class Limits implements Checking {
 
   verdict(): Finding {
     const violations = this.#exceeded.map(({ what, limitMs, seen, at }) => ({
-      what: say('limits.exceeded', { what, seconds: limitMs / 1000, seen }),
+      what: `timed out after ${limitMs / 1000} s waiting for ${what}; ${seen}`,
       at,
       node: null,
     }));
-    const detail = say(violations.length === 0 ? 'limits.kept' : 'limits.ended');
-    return sometimes(judged(violations, detail), [this.#isSteady, say('checked.never-steady')]);
+    const detail = violations.length === 0 ? 'every step finished in time' : 'the scenario ended there';
+    return sometimes(judged(violations, detail), [
+      this.#isSteady,
+      'the cluster never reached a steady state',
+    ]);
   }
 }

@@ -1,12 +1,11 @@
 /** No node crashes. A crash is a failure even while the node is being stopped, and however well it restarts. */
 import type { HistoryLine } from '../history/line.ts';
-import { say } from '../kernel/messages/message.ts';
 import { judged } from './checker.ts';
 import type { Checker, Finding, Checking, Violation } from './checker.ts';
 
 export const staysUp: Checker = {
   name: 'stays-up',
-  claim: say('claim.stays-up'),
+  claim: 'no node crashes',
   begin: () => new StaysUp(),
 };
 
@@ -18,12 +17,12 @@ class StaysUp implements Checking {
     const { node, at, exitCode, said } = line;
     const what =
       exitCode === null
-        ? say('stays-up.signal', { node, log: said })
-        : say('stays-up.exit', { node, exitCode, log: said });
+        ? `${node} was ended by a signal: ${said}`
+        : `${node} ended with exit code ${exitCode}: ${said}`;
     this.#deaths.push({ what, at, node });
   }
 
   verdict(): Finding {
-    return judged(this.#deaths, say('stays-up.held'));
+    return judged(this.#deaths, 'nodes stopped only when the lab stopped them');
   }
 }

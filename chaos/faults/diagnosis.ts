@@ -2,8 +2,6 @@
  * Tells which faults this machine supports, in each backend of real nodes, by trying: it loads a rule of each sort in a
  * container, mounts a file system, looks for a library.
  */
-import { english } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { runOnce } from '../backends/containers/engine.ts';
 import { FAULTS_IMAGE } from '../backends/containers/image.ts';
@@ -43,7 +41,7 @@ export async function diagnoseContainers(
   };
   const refused = new Map<FaultName, string | null>();
   for (const [kind, { backends }] of KINDS) {
-    const blocks = 'code' in backends.containers ? [] : (backends.containers.tries ?? []);
+    const blocks = typeof backends.containers === 'string' ? [] : (backends.containers.tries ?? []);
     for (const block of blocks) {
       const script = `nft -f - <<'END'\n${renderTable('aethel_lab_doctor', block, 60)}END\n`;
       refused.set(kind, refused.get(kind) ?? (await tries(script, ['NET_ADMIN'])));
@@ -53,11 +51,11 @@ export async function diagnoseContainers(
 }
 
 /** A kind counts as supported if one of its variants is. `supports` of the cluster tells about each variant. */
-function byKind(reasonOf: (spec: FaultSpec) => Localized | null): readonly FaultDiagnosis[] {
+function byKind(reasonOf: (spec: FaultSpec) => string | null): readonly FaultDiagnosis[] {
   return [...KINDS].map(([kind, { trials }]) => {
     const reasons = trials(['node1', 'node2', 'node3']).map(({ spec }) => reasonOf(spec));
     const [first = null] = reasons;
-    return { kind, reason: first === null || reasons.includes(null) ? null : english(first) };
+    return { kind, reason: first === null || reasons.includes(null) ? null : first };
   });
 }
 

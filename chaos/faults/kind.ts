@@ -4,7 +4,6 @@
  */
 import type { z } from 'zod';
 import type { Fault } from '../kernel/fault.ts';
-import type { Message } from '../kernel/messages/message.ts';
 import type { ContainerSite } from '../backends/containers/lattice.ts';
 import type { Block } from '../backends/containers/nft.ts';
 import type { ProcessSite } from '../backends/processes/cluster.ts';
@@ -35,10 +34,10 @@ export interface Breaking<Spec> {
   readonly trials: (names: readonly string[]) => readonly Trial<Spec>[];
   /** Nodes whose own process, disk or clock it affects. Default: the nodes that the spec names. */
   strikes?(spec: Spec, names: readonly string[]): readonly string[];
-  /** A message says why this backend cannot do it; null: the simulator does not model it. */
+  /** A string says why this backend cannot do it; null: the simulator does not model it. */
   readonly backends: {
-    readonly containers: ContainerWay<Spec> | Message;
-    readonly processes: Way<Spec, ProcessSite> | Message;
+    readonly containers: ContainerWay<Spec> | string;
+    readonly processes: Way<Spec, ProcessSite> | string;
     readonly simulated: Way<Spec, SimulatedSite> | null;
   };
 }
@@ -65,7 +64,7 @@ export interface Way<Spec, S extends Site> {
   /** by what means, as sentences for the docs */
   readonly by: string;
   /** @returns why this backend supports the kind but not this spec; null: it supports the spec */
-  whyNot?(spec: Spec, equipment: Equipment): Message | null;
+  whyNot?(spec: Spec, equipment: Equipment): string | null;
   /** Changes nothing yet. */
   make(spec: Spec, site: S, makeBase: MakeBase): Fault;
 }

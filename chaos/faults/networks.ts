@@ -1,25 +1,25 @@
 /** The network faults that the layout of a project rules out. All of it is known before the project starts. */
 import type { Networks } from '../backends/site.ts';
-import { say } from '../kernel/messages/message.ts';
-import type { Message } from '../kernel/messages/message.ts';
 import { holdsGrudge } from './grudges.ts';
 import { kindOf, namedBy } from './registry.ts';
 import type { FaultSpec } from './registry.ts';
 import { coversPort } from './schema.ts';
 
 /** @returns null if the fault is possible in these networks */
-export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, owners }: Networks): Message | null {
+export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, owners }: Networks): string | null {
   const { containers } = kindOf(spec).backends;
-  if (!('rules' in containers)) return null;
+  if (typeof containers === 'string' || !('rules' in containers)) return null;
   const node = namedBy(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
   if (node !== undefined) {
     const owner = owners.get(node) ?? null;
     return owner === null
-      ? say('unsupported.no-network', { node })
-      : say('unsupported.shared-network', { node, owner });
+      ? `${node} has no network to disturb; kill or freeze it instead`
+      : `${node} uses the network of ${owner}; list ${owner} in the target and aim the fault at it, which hits both`;
   }
   const role = spec.kind === 'latency' ? udpRoles.find((one) => coversPort(spec, one)) : undefined;
-  return role === undefined ? null : say('unsupported.udp-delay', { role });
+  return role === undefined
+    ? null
+    : `a delay works on TCP only, and the port ${role} is UDP; name the TCP ports in \`ports\``;
 }
 
 /** A fault of a network hits all containers in it. So it must not ask more of this node than of the network's owner. */

@@ -1,5 +1,5 @@
-import { sayKnown } from '../kernel/messages/message.ts';
 import { isolate } from './grudges.ts';
+import { FAULT_LABELS } from './labels.ts';
 import { FaultSpec, KINDS, namedBy, trialsFor } from './registry.ts';
 
 const PARTITION = {
@@ -43,6 +43,6 @@ describe('the registry of faults', () => {
   });
 
   it('has a label for every kind, which reports show', () => {
-    expect([...KINDS.keys()].filter((kind) => sayKnown(`fault.${kind}`) === null)).toEqual([]);
+    expect([...KINDS.keys()].filter((kind) => !(kind in FAULT_LABELS))).toEqual([]);
   });
 });

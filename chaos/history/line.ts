@@ -7,7 +7,6 @@
  */
 import { z } from 'zod';
 import { FaultSpec } from '../faults/registry.ts';
-import { Localized } from '../kernel/messages/message.ts';
 import { AdapterInvoke, AdapterOk, Readback } from './adapter-lines.ts';
 import { LEDGER_LINES } from './ledger-lines.ts';
 import { Claims, Exceptions } from './properties.ts';
@@ -26,6 +25,8 @@ const node = z.string().max(100);
 const key = z.string().max(512);
 const version = z.string().max(200);
 const text = z.string().max(20_000);
+/** Written by the lab, for people. */
+const Sentence = z.string().max(20_000);
 const ms = z.number().min(0).max(MS_MAX);
 const mode = z.enum(['P2P', 'HTTP', 'NONE']);
 const forced = z.enum(['P2P', 'HTTP']).nullable();
@@ -203,7 +204,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
         'refuses-when-full',
         'restored-copy',
       ]),
-      what: Localized,
+      what: Sentence,
       wanted: z.array(key).max(10).readonly(),
       found: text.nullable(),
       isControl: z.boolean().optional(),
@@ -239,7 +240,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
       type: z.literal('measured'),
       at,
       from: at,
-      what: Localized,
+      what: Sentence,
       ms: ms.nullable(),
       budgetMs: ms.nullable(),
       /** real nodes must meet this budget, and not only its generous limit */
@@ -253,8 +254,8 @@ export const HistoryLine = z.discriminatedUnion('type', [
       type: z.literal('unmeasured'),
       at,
       from: at,
-      what: Localized,
-      why: Localized,
+      what: Sentence,
+      why: Sentence,
       budgetMs: ms,
       round: z.int().min(0),
     })
@@ -262,7 +263,7 @@ export const HistoryLine = z.discriminatedUnion('type', [
   /** a serving node exited unexpectedly; `said`: the end of its log; `exitCode` null: ended by a signal */
   z.strictObject({ type: z.literal('died'), at, node, exitCode: z.int().nullable(), said: text }).readonly(),
   /** a step exceeded its hard time limit, and the scenario ended here */
-  z.strictObject({ type: z.literal('limit'), at, what: Localized, limitMs: ms, seen: Localized }).readonly(),
+  z.strictObject({ type: z.literal('limit'), at, what: Sentence, limitMs: ms, seen: Sentence }).readonly(),
   /** One page of a node's final state; a `final` line follows the last page. */
   z
     .strictObject({

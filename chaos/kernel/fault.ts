@@ -2,7 +2,6 @@
  * A fault proves that it takes effect and that it is gone afterwards. Without that proof a scenario is inconclusive,
  * never green.
  */
-import type { Localized } from './messages/message.ts';
 
 export interface EvidenceOptions {
   /** false: skip the matrix of probes, which takes a second of processor time. Default true. */
@@ -45,7 +44,7 @@ export interface Evidence {
 }
 
 export interface Check {
-  readonly claim: Localized;
+  readonly claim: string;
   readonly holds: boolean;
 }
 

@@ -4,8 +4,8 @@
  */
 import { isLinkedWithAll } from '../backends/linked.ts';
 import type { LabCluster } from '../faults/cluster.ts';
+import { RECOVERY } from '../history/measures.ts';
 import { budgetOf } from '../history/properties.ts';
-import { say } from '../kernel/messages/message.ts';
 import type { Driver, FaultWatch, Injection } from '../nemesis/driver.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import type { Lab } from '../nemesis/lab.ts';
@@ -99,12 +99,14 @@ export class LatticeDriver implements Driver {
       const { cluster } = this.#play;
       const names = cluster.nodes.map(({ name }) => name);
       const missing = nodes.filter((node) => !names.includes(node)).join(', ');
-      if (missing !== '') return say('unsupported.no-node', { missing, nodes: names.join(', ') });
+      if (missing !== '') return `there is no ${missing}; the nodes are ${names.join(', ')}`;
       if (!Object.hasOwn(ACTIONS, action)) return `there is no step ${action}`;
       const witnesses: readonly string[] = this.#hasLedger ? Object.values(TWO_SITES).flat() : [];
       if (ACTIONS[action]?.needsLedger && !nodes.every((node) => witnesses.includes(node)))
-        return say('ledger.no-site', { action });
-      return ACTIONS[action]?.needsPorts && cluster.clientOf !== undefined ? say('scenario.no-ports') : null;
+        return `${action} needs the claim \`ledger\`, and one of node1 to node4`;
+      return ACTIONS[action]?.needsPorts && cluster.clientOf !== undefined
+        ? 'these nodes have no ports to connect to'
+        : null;
     },
     perform: async ({ action, nodes, fields }, hold) => {
       const members = this.#play.members.filter(({ node }) => nodes.includes(node.name));
@@ -125,14 +127,14 @@ export class LatticeDriver implements Driver {
       return latest !== null && latest.at > healedAt && latest.status.sync_mode === 'P2P';
     };
     const [backAt, seenAt] = await Promise.all([
-      until(play, say('wait.p2p-mode'), RETURN_LIMIT_MS, () =>
+      until(play, 'sync_mode P2P on all nodes', RETURN_LIMIT_MS, () =>
         members.every(({ node }) => saysP2p(node.name)),
       ),
       untilSeen(play, fresh),
     ]);
     const recoveredAt = history.add({ type: 'mark', mark: 'recovered', node: '' }, Math.max(backAt, seenAt));
     play.measured({
-      what: say('measured.recovered'),
+      what: RECOVERY,
       from: healedAt,
       ms: recoveredAt - healedAt,
       budgetMs: this.#recoveryBudgetMs,
@@ -146,7 +148,7 @@ export class LatticeDriver implements Driver {
   /** Every node has P2P links to all others, takes writes, and shows theirs. */
   async #untilServing(): Promise<void> {
     const { members, observer } = this.#play;
-    await until(this.#play, say('wait.p2p-between-all'), RETURN_LIMIT_MS, () =>
+    await until(this.#play, 'P2P between all nodes', RETURN_LIMIT_MS, () =>
       members.every(({ node }) => {
         const status = observer.latest(node.name)?.status;
         return status?.sync_mode === 'P2P' && isLinkedWithAll(status, members.length);

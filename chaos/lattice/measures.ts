@@ -5,7 +5,7 @@
 import { isCut } from '../faults/grudges.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { lungsOf } from '../faults/schema.ts';
-import { say } from '../kernel/messages/message.ts';
+import { modeAfterCut } from '../history/measures.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import type { Play } from './steps.ts';
 import { until } from './steps.ts';
@@ -31,7 +31,7 @@ export async function untilNoticed(play: Play, spec: FaultSpec): Promise<number 
   const [victim, ...more] = spec.kind === 'kill' ? spec.nodes : [];
   if (victim === undefined || more.length > 0) return null;
   const others = play.members.filter(({ node }) => node.name !== victim);
-  return until(play, say('wait.noticed', { node: victim }), NOTICE_LIMIT_MS, () =>
+  return until(play, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
     others.every(({ node }) => (play.observer.latest(node.name)?.p2pAlive ?? others.length) < others.length),
   );
 }
@@ -40,7 +40,7 @@ export function measureInForce(play: Play, struck: Struck): void {
   const { spec, begunAt: from, noticedAt, id: round } = struck;
   if (noticedAt !== null)
     play.measured({
-      what: say('measured.noticed'),
+      what: 'killed → noticed by all other nodes',
       from,
       ms: noticedAt - from,
       budgetMs: BUDGETS_MS.noticed,
@@ -55,7 +55,7 @@ export function measureInForce(play: Play, struck: Struck): void {
   for (const node of names.filter(isAlone)) {
     const latest = play.observer.latest(node);
     const at = latest?.status.sync_mode === mode ? latest.modeSince : Infinity;
-    play.measured({ what: say('measured.mode', { node, mode }), from, ms: at - from, budgetMs, round });
+    play.measured({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
     if (mode === 'HTTP') measureFirstOverHttp(play, struck, node);
   }
 }
@@ -65,10 +65,10 @@ function measureFirstOverHttp(play: Play, { wholeAt, begunAt: from, id: round }:
   const crossing = play.facts.facts.filter(({ invokedAt }) => invokedAt > wholeAt);
   const outgoing = crossing.filter((fact) => fact.node === node).flatMap(arrivals);
   const incoming = crossing.flatMap((fact) => fact.seenAt.get(node) ?? []);
-  const note = (what: 'measured.first-out' | 'measured.first-in', times: readonly number[]): void =>
-    play.measured({ what: say(what), from, ms: Math.min(...times) - from, budgetMs: null, round });
-  note('measured.first-out', outgoing);
-  note('measured.first-in', incoming);
+  const note = (what: string, times: readonly number[]): void =>
+    play.measured({ what, from, ms: Math.min(...times) - from, budgetMs: null, round });
+  note('P2P cut → first write over HTTP, outgoing', outgoing);
+  note('P2P cut → first write over HTTP, incoming', incoming);
 }
 
 function arrivals({ seenAt }: Fact): readonly number[] {
@@ -83,7 +83,7 @@ export function measureLifted(
   const { facts, history, members } = play;
   if (spec.kind === 'kill')
     play.measured({
-      what: say('measured.serves'),
+      what: 'restarted → accepts requests',
       from: liftedAt,
       ms: history.now() - liftedAt,
       budgetMs: null,
@@ -94,5 +94,11 @@ export function measureLifted(
   const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
   const names = members.map(({ node }) => node.name);
   const ms = longestUnseenMs(during, from, names, history.now());
-  play.measured({ what: say('measured.unseen'), from, ms, budgetMs: BUDGETS_MS.unseen, round });
+  play.measured({
+    what: 'longest time until a new write was visible',
+    from,
+    ms,
+    budgetMs: BUDGETS_MS.unseen,
+    round,
+  });
 }

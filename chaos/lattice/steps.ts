@@ -4,8 +4,6 @@
  */
 import { isLinkedWithAll } from '../backends/linked.ts';
 import { poll } from '../kernel/poll.ts';
-import { say } from '../kernel/messages/message.ts';
-import type { Message, Localized } from '../kernel/messages/message.ts';
 import { readFinal, untilExpired } from './final-reads.ts';
 import type { Payers } from './ledger/payers.ts';
 import type { Fact, UniqueFacts } from './workloads/unique-facts.ts';
@@ -44,7 +42,7 @@ export async function readLast(play: Play): Promise<void> {
 /** Waits until `claim` holds for the observer's latest data. @returns when, on the history's clock */
 export async function until(
   stage: Stage,
-  what: Localized,
+  what: string,
   limitMs: number,
   claim: () => boolean,
 ): Promise<number> {
@@ -62,7 +60,7 @@ export async function until(
 export async function reachSteadyState(stage: Stage): Promise<void> {
   const { members, observer } = stage;
   stage.progress('steady state');
-  await until(stage, say('wait.p2p-between-all'), STEADY_LIMIT_MS, () => {
+  await until(stage, 'P2P between all nodes', STEADY_LIMIT_MS, () => {
     const latest = members.map(({ node }) => observer.latest(node.name));
     const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
     return (
@@ -76,12 +74,12 @@ export async function reachSteadyState(stage: Stage): Promise<void> {
 export async function keepWriting(stage: Play, writers: readonly Member[]): Promise<void> {
   const { facts } = stage;
   const goals = writers.map(({ node }) => ({ name: node.name, from: facts.factsOf(node.name).length }));
-  await until(stage, say('wait.writes'), CARRY_LIMIT_MS, () =>
+  await until(stage, 'new acknowledged writes', CARRY_LIMIT_MS, () =>
     goals.every(({ name, from }) => facts.factsOf(name).length >= from + RHYTHM_WRITES),
   );
   const written = goals.flatMap(({ name, from }) => facts.factsOf(name).slice(from, from + RHYTHM_WRITES));
   if (!(await facts.allSeen(written, CARRY_LIMIT_MS, stage.signal))) {
-    throw new LimitExceededError(say('wait.writes-everywhere'), CARRY_LIMIT_MS, seen(stage));
+    throw new LimitExceededError('every write on every node', CARRY_LIMIT_MS, seen(stage));
   }
 }
 
@@ -91,7 +89,8 @@ export async function writeFresh(stage: Play, writers: readonly Member[]): Promi
   const facts = await Promise.all(writers.map((writer) => poll(() => stage.facts.writeOne(writer), options)));
   return writers.map(({ node: { name: node } }, i) => {
     const fact = facts[i] ?? null;
-    if (fact === null) throw new LimitExceededError(say('wait.write', { node }), CARRY_LIMIT_MS, seen(stage));
+    if (fact === null)
+      throw new LimitExceededError(`an acknowledged write on ${node}`, CARRY_LIMIT_MS, seen(stage));
     return fact;
   });
 }
@@ -99,7 +98,7 @@ export async function writeFresh(stage: Play, writers: readonly Member[]): Promi
 /** Waits until every running node shows these writes, and so all earlier facts of their nodes. @returns when */
 export async function untilSeen(stage: Play, fresh: readonly Fact[]): Promise<number> {
   if (await stage.facts.allSeen(fresh, EQUAL_LIMIT_MS, stage.signal)) return stage.history.now();
-  throw new LimitExceededError(say('wait.fresh'), EQUAL_LIMIT_MS, seen(stage));
+  throw new LimitExceededError('the new writes on every node', EQUAL_LIMIT_MS, seen(stage));
 }
 
 /** After the clients have stopped: waits until all writes have arrived everywhere, and reads every node. */
@@ -116,7 +115,7 @@ export async function readFinals(stage: Play): Promise<void> {
   for (const member of members)
     if ((await poll(async () => (await readFinal(stage, member)) || null, patience)) === null)
       throw new LimitExceededError(
-        say('wait.final', { node: member.node.name }),
+        `a backup and a listing of ${member.node.name}`,
         EQUAL_LIMIT_MS,
         seen(stage),
       );
@@ -125,7 +124,7 @@ export async function readFinals(stage: Play): Promise<void> {
 /** Only statuses read from now on count, so that equal roots contain the last writes. */
 async function untilEqual(stage: Play, limitMs: number): Promise<void> {
   const from = stage.history.now();
-  await until(stage, say('wait.equal-roots'), limitMs, () => {
+  await until(stage, 'equal roots', limitMs, () => {
     const latest = stage.members.map(({ node }) => stage.observer.latest(node.name));
     const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
     return roots.size === 1 && latest.every((observation) => observation !== null && observation.at >= from);
@@ -133,12 +132,12 @@ async function untilEqual(stage: Play, limitMs: number): Promise<void> {
   stage.history.add({ type: 'mark', mark: 'converged', node: '' });
 }
 
-function seen({ members, observer }: Stage): Message {
+function seen({ members, observer }: Stage): string {
   const nodes = members.map(({ node: { name: node } }) => {
     const latest = observer.latest(node);
-    if (latest === null) return say('seen.silent', { node });
+    if (latest === null) return `${node} does not answer`;
     const { sync_mode: mode, merkle_root: root } = latest.status;
-    return say('seen.status', { node, mode, peers: latest.p2pAlive, root: root.slice(0, 8) });
+    return `${node} ${mode}, ${latest.p2pAlive} P2P peers, root ${root.slice(0, 8)}`;
   });
-  return say('seen.last', { nodes });
+  return `last seen: ${nodes.join('; ')}`;
 }

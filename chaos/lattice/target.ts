@@ -9,6 +9,7 @@ import type { Target } from '../runner/target.ts';
 import { readScenarioFile, scenarioOf } from '../scenarios/file.ts';
 import { DIALECT } from './dialect.ts';
 import { LatticeDriver } from './driver.ts';
+import { TRANSLATIONS } from './portuguese.ts';
 import { GATE } from './scenarios/index.ts';
 
 /** Options of every cluster, such as another program than the node. `ledger`: another program than the ledger. */
@@ -19,6 +20,7 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     ...DIALECT,
     properties: PromiseId.options,
     gate: GATE,
+    translations: TRANSLATIONS,
     parse: (source, { file, nodes }) => scenarioOf(readScenarioFile(file, DIALECT, nodes, source)),
     open: async ({ backend, nodes, schedule, ...options }) => {
       const prepare = preparationFor(specsOf(schedule));

@@ -3,7 +3,6 @@ import { errorMessage } from '../kernel/error-message.ts';
 import { NodeStartError } from '../kernel/cluster.ts';
 import { FaultError } from '../kernel/fault.ts';
 import type { Fault } from '../kernel/fault.ts';
-import { say } from '../kernel/messages/message.ts';
 import { LimitExceededError } from './lab.ts';
 
 /** Every backend waits at most this long for a start. */
@@ -27,7 +26,7 @@ async function blamed<T>(happening: Promise<T>): Promise<T> {
     return await happening;
   } catch (error) {
     if (error instanceof NodeStartError)
-      throw new LimitExceededError(say('wait.restart', { node: error.node }), START_LIMIT_MS, error.message);
+      throw new LimitExceededError(`${error.node} to restart`, START_LIMIT_MS, error.message);
     if (error instanceof FaultError) throw error;
     throw new FaultError(errorMessage(error), { cause: error });
   }

@@ -5,7 +5,6 @@
  * Any wait of a driver may throw LimitExceededError, which ends the run and counts against the system.
  */
 import type { FaultSpec } from '../faults/registry.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { ActionStep } from './schedule.ts';
 
 export interface Driver {
@@ -63,7 +62,7 @@ export type Hold = (share?: number) => Promise<void>;
 
 interface Actions {
   /** @returns null if this cluster supports the step, else why not */
-  supports(step: ActionStep): Localized | null;
+  supports(step: ActionStep): string | null;
   /** Resolves when the action is over. */
   perform(step: ActionStep, hold: Hold): Promise<void>;
 }

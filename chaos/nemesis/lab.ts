@@ -4,8 +4,6 @@ import type { ClusterNode, Machines } from '../kernel/cluster.ts';
 import type { Time } from '../kernel/time.ts';
 import type { Evidence } from '../kernel/fault.ts';
 import type { History } from '../history/history.ts';
-import { english, say } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 
 /** All that the nemesis and the runner need of a cluster. */
 export interface AnyCluster extends Breakable, Pick<Machines, 'time' | 'close'> {
@@ -22,11 +20,11 @@ export interface Lab {
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
   readonly measured: (measurement: Measurement) => void;
-  readonly proof: (what: Localized, evidence: Evidence) => void;
+  readonly proof: (what: string, evidence: Evidence) => void;
 }
 
 export interface Measurement {
-  readonly what: Localized;
+  readonly what: string;
   /** when it began, on the history's clock */
   readonly from: number;
   /** Infinity: it never happened */
@@ -39,10 +37,10 @@ export interface Measurement {
 /** This scenario cannot be played in this backend, or on this machine. It proves nothing, and is no failure either. */
 export class ScenarioUnsupportedError extends Error {
   readonly code = 'scenario_unsupported';
-  readonly why: Localized;
+  readonly why: string;
 
-  constructor(why: Localized) {
-    super(english(why));
+  constructor(why: string) {
+    super(why);
     this.name = 'ScenarioUnsupportedError';
     this.why = why;
   }
@@ -51,12 +49,12 @@ export class ScenarioUnsupportedError extends Error {
 /** A step exceeded its hard time limit, so the scenario cannot go on. This counts as a failure of the product. */
 export class LimitExceededError extends Error {
   readonly code = 'limit_exceeded';
-  readonly what: Localized;
+  readonly what: string;
   readonly limitMs: number;
-  readonly seen: Localized;
+  readonly seen: string;
 
-  constructor(what: Localized, limitMs: number, seen: Localized) {
-    super(english(say('limits.exceeded', { what, seconds: limitMs / 1000, seen })));
+  constructor(what: string, limitMs: number, seen: string) {
+    super(`timed out after ${limitMs / 1000} s waiting for ${what}; ${seen}`);
     this.name = 'LimitExceededError';
     this.what = what;
     this.limitMs = limitMs;

@@ -1,9 +1,9 @@
 /** One fault in a run: injects and heals it, and records each phase in the history, with both proofs. */
+import { FAULT_LABELS } from '../faults/labels.ts';
 import { struckBy } from '../faults/registry.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { LineOf } from '../history/line.ts';
 import { evidenceOf, FaultError, liftQuietly } from '../kernel/fault.ts';
-import { say, sayKnown } from '../kernel/messages/message.ts';
 import { blaming } from './blamed.ts';
 import type { Driver, Hold } from './driver.ts';
 import type { Lab } from './lab.ts';
@@ -35,7 +35,7 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
   const mark = (phase: LineOf<'fault'>['phase'], at = history.now()): number =>
     history.add({ type: 'fault', id, phase, spec, nodes }, at);
   const fault = blaming(cluster.fault(spec));
-  const named = { id, kind: sayKnown(`fault.${fault.name}`) ?? fault.name };
+  const named = `fault ${id}, ${FAULT_LABELS[fault.name] ?? fault.name}`;
   lab.progress(`#${id} ${fault.name}: ${fault.means}`);
   const watch = await driver.watch({ id, spec, nodes, holdMs: played.holdMs, isAlone });
   let hold: Hold | null = null;
@@ -55,7 +55,7 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
       },
       proven: async (evidence) => {
         if (!evidence.ok) mark('unproven');
-        lab.proof(say('proof.in-force', named), evidence);
+        lab.proof(`${named}: in effect`, evidence);
         await hold?.();
         liftingAt = mark('lifting');
       },
@@ -72,7 +72,7 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
           if (hold === null) mark('begun', injectingAt);
           mark('unproven');
           const evidence = evidenceOf([{ claim: error.message, holds: false }], { count: 0, bytes: 0 });
-          lab.proof(say('proof.in-force', named), evidence);
+          lab.proof(`${named}: in effect`, evidence);
         }
         await liftQuietly(fault);
         if (!(error instanceof FaultError)) throw error;
@@ -82,5 +82,5 @@ export async function playFault(lab: Lab, driver: Driver, played: PlayedFault): 
     { probes: isAlone, probesWhenGone },
   );
   mark('gone');
-  lab.proof(say('proof.gone', named), gone);
+  lab.proof(`${named}: gone`, gone);
 }

@@ -1,5 +1,3 @@
-import { english } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import { CheckerSet } from '../checkers/checker.ts';
 import { limits } from '../checkers/limits.ts';
 import { honestRoot } from '../lattice/checkers/honest-root.ts';
@@ -27,7 +25,7 @@ function kill(id: number, at: number, holdMs: number): Step {
 
 interface Played {
   readonly lines: readonly HistoryLine[];
-  readonly proofs: readonly { readonly what: Localized; readonly evidence: Evidence }[];
+  readonly proofs: readonly { readonly what: string; readonly evidence: Evidence }[];
 }
 
 async function played(
@@ -52,7 +50,7 @@ async function played(
     signal: new AbortController().signal,
     progress: () => {},
     measured: () => {},
-    proof: (what: Localized, evidence: Evidence) => proofs.push({ what, evidence }),
+    proof: (what: string, evidence: Evidence) => proofs.push({ what, evidence }),
   };
   try {
     const schedule = scheduleOf(steps);
@@ -76,7 +74,7 @@ describe('a schedule is played', () => {
         ['begun', 'complete', 'lifting', 'lifted', 'gone'].map((phase) => `#${id} ${phase}`),
       ),
     );
-    expect(proofs.map(({ what, evidence }) => `${english(what)}: ${evidence.ok}`)).toEqual([
+    expect(proofs.map(({ what, evidence }) => `${what}: ${evidence.ok}`)).toEqual([
       'fault 0, killed: in effect: true',
       'fault 0, killed: gone: true',
       'fault 1, killed: in effect: true',
@@ -107,7 +105,7 @@ describe('a schedule is played', () => {
     expect((unproven ?? 0) - (begun ?? 0)).toBeCloseTo(700, 0);
     expect(phases(lines)).toContain('#1 complete');
     expect(proofs[0]).toMatchObject({
-      what: { code: 'proof.in-force', params: { id: 0 } },
+      what: expect.stringMatching(/^fault 0, .*: in effect$/),
       evidence: { ok: false, checks: [{ claim: 'no such rule', holds: false }] },
     });
     expect(lines.filter(({ type }) => type === 'final')).toHaveLength(NODES.length);

@@ -5,7 +5,6 @@
  * A failure of the system or the lab rejects `ended`; the call that met it never settles.
  */
 import type { Evidence } from '../kernel/fault.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import type { Driver } from './driver.ts';
 import type { Lab } from './lab.ts';
@@ -16,7 +15,7 @@ import type { FaultStep, Step } from './schedule.ts';
 interface Held {
   readonly healing: PromiseWithResolvers<void>;
   /** resolves with the checks of its proofs that do not hold */
-  readonly gone: Promise<readonly Localized[]>;
+  readonly gone: Promise<readonly string[]>;
 }
 
 /** A caller may heal at once, but some proofs need time: a clock must drift, or enough packets must pass. */
@@ -64,7 +63,7 @@ export class Stepwise {
   }
 
   /** Idempotent. @returns why the fault is not proven; empty: it is */
-  async heal(id: number): Promise<readonly Localized[]> {
+  async heal(id: number): Promise<readonly string[]> {
     const held = this.#held.get(id);
     held?.healing.resolve();
     return held?.gone ?? [];
@@ -112,8 +111,8 @@ export class Stepwise {
     const [lab, driver, round] = [this.#lab, this.#driver, this.#round];
     await round.isCalm;
     const step = (await withRealLeader(driver, planned)) as FaultStep;
-    const doubts: Localized[] = [];
-    const proof = (what: Localized, evidence: Evidence): void => {
+    const doubts: string[] = [];
+    const proof = (what: string, evidence: Evidence): void => {
       doubts.push(...evidence.checks.flatMap(({ claim, holds }) => (holds ? [] : [claim])));
       lab.proof(what, evidence);
     };

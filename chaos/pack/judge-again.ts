@@ -1,8 +1,6 @@
 /**
  * Judges a finished run again from its files alone: every checker reads the history once more, and the verdict is
  * worked out anew. Every difference from the recorded results is reported.
- *
- * It compares message codes, numbers and verdicts, but not wording, which may change between versions of the lab.
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -11,17 +9,14 @@ import { HistoryUnreadableError, readHistory } from '../history/read.ts';
 import type { Properties } from '../history/properties.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
 import { Name } from '../kernel/files.ts';
-import { english } from '../kernel/messages/message.ts';
-import { Phrasebook } from '../reports/phrasebook.ts';
 import { isOfTarget } from '../reports/results.ts';
 import type { Results } from '../reports/results.ts';
-import { readCheck, readProof } from '../reports/stored.ts';
 import { ANY_TARGET } from '../targets/dialect.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
 import { checkersOf, Judgement as HistoryJudgement } from '../runner/judgement.ts';
 import { DIALECT } from '../lattice/dialect.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
-import { verdictOf } from '../runner/verdict.ts';
+import { unprovenOf, verdictOf } from '../runner/verdict.ts';
 import { differencesOfSteps, isSame } from './shipped.ts';
 import { readTrouble } from '../reports/trouble.ts';
 
@@ -29,7 +24,7 @@ export interface Judgement {
   /** as recorded */
   readonly results: Results;
   readonly checks: readonly CheckResult[];
-  /** in English; empty: everything matches the recorded results */
+  /** empty: everything matches the recorded results */
   readonly differences: readonly string[];
 }
 
@@ -39,10 +34,8 @@ const WATCHING: ReadonlySet<HistoryLine['type']> = new Set(['run', 'status', 'un
 /** Throws RunUnreadableError. */
 export async function judgeAgain(directory: string): Promise<Judgement> {
   const results = readResults(directory);
-  const evidence = readEvidence(directory);
+  const { proofs } = readEvidence(directory);
   const { interrupted, cleanUp } = results;
-  const book = new Phrasebook(results.messages);
-  const evidenceBook = new Phrasebook(evidence.messages);
   const file = path.join(directory, FILES.history);
   const again = await readAgain(file, results).catch((error: unknown) => {
     if (error instanceof HistoryUnreadableError)
@@ -50,8 +43,7 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     throw error;
   });
   const { checks, faults } = again;
-  const proofs = evidence.proofs.map((proof) => readProof(proof, evidenceBook));
-  const troubles = results.troubles.map((text) => readTrouble(text, book));
+  const troubles = results.troubles.map(readTrouble);
   const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
   const { verdict, reasons } = verdictOf({
     checks,
@@ -61,26 +53,25 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     faults,
     interrupted,
   });
-  const written = results.reasons.map((text) => book.read(text));
   return {
     results,
     checks,
     differences: [
-      ...differencesOfHistory(again, results, book),
+      ...differencesOfHistory(again, results),
       ...differencesOfName(results),
       ...differencesOfSteps(directory, { ...results, verdict }, again.faultLines),
-      ...differencesOfProperties(propertiesOf(again.begun[0]), results, book),
+      ...differencesOfProperties(propertiesOf(again.begun[0]), results),
       ...(isUnsupported && !again.mayBeUnsupported
         ? ['it says unsupported, but its history was played']
         : []),
       ...(isUnsupported && proofs.length > 0 ? ['it says unsupported, but has proofs of faults'] : []),
       ...differencesOfBackend(results),
-      ...differencesOfChecks(
-        results.checks.map((check) => readCheck(check, book)),
-        checks,
-      ),
+      ...differencesOfChecks(results.checks, checks),
       ...(verdict === results.verdict ? [] : [`the verdict is ${verdict}, not ${results.verdict}`]),
-      ...(isSame(written, reasons) ? [] : ['the reasons of the verdict differ']),
+      ...(isSame(results.reasons, reasons) ? [] : ['the reasons of the verdict differ']),
+      ...(results.unproven === (unprovenOf({ faults, proofs })[0] ?? null)
+        ? []
+        : ['it differs in which fault is not proven']),
     ],
   };
 }
@@ -137,12 +128,8 @@ function propertiesOf(begun: Again['begun'][number] | undefined): Properties {
 }
 
 /** A run is judged by what it recorded. Under the name of a shipped scenario, that must be what the lab ships. */
-function differencesOfProperties(
-  recorded: Properties,
-  results: Results,
-  book: Phrasebook,
-): readonly string[] {
-  const shown = (results.exceptions ?? []).map(({ checker, reason }) => [checker, book.read(reason)]);
+function differencesOfProperties(recorded: Properties, results: Results): readonly string[] {
+  const shown = (results.exceptions ?? []).map(({ checker, reason }) => [checker, reason]);
   const { claims, exceptions } =
     (isOfTarget(results) ? undefined : SCENARIOS.get(results.scenario)) ?? recorded;
   return [
@@ -153,14 +140,15 @@ function differencesOfProperties(
   ];
 }
 
-function differencesOfHistory(again: Again, results: Results, book: Phrasebook): readonly string[] {
-  const written = results.measurements.map((one) => ({ ...one, what: book.read(one.what) }));
+function differencesOfHistory(again: Again, results: Results): readonly string[] {
   return [
     ...differencesOfRun(again.begun, results),
     ...(isDeepStrictEqual(again.writes, results.writes)
       ? []
       : ['the counts of writes differ from the history']),
-    ...(isSame(again.measurements, written) ? [] : ['the measured times differ from the history']),
+    ...(isSame(again.measurements, results.measurements)
+      ? []
+      : ['the measured times differ from the history']),
   ];
 }
 
@@ -190,10 +178,7 @@ function differencesOfName({ scenario, target }: Results): readonly string[] {
   return isNamed ? [] : [`it is not named as an experiment of ${target}`];
 }
 
-function differencesOfChecks(
-  written: readonly CheckResult[],
-  found: readonly CheckResult[],
-): readonly string[] {
+function differencesOfChecks(written: Results['checks'], found: readonly CheckResult[]): readonly string[] {
   const names = [...new Set([...written, ...found].map(({ checker }) => checker))];
   return names.flatMap((name) => {
     const [before, twice] = written.filter(({ checker }) => checker === name);
@@ -202,7 +187,7 @@ function differencesOfChecks(
     if (before === undefined) return [`${name}: was not written down`];
     if (now === undefined) return [`${name}: does not judge this scenario`];
     if (before.verdict !== now.verdict)
-      return [`${name}: ${now.verdict}, not ${before.verdict}: ${english(now.detail)}`];
-    return isSame(before, now) ? [] : [`${name}: ${english(now.detail)}, not: ${english(before.detail)}`];
+      return [`${name}: ${now.verdict}, not ${before.verdict}: ${now.detail}`];
+    return isSame(before, now) ? [] : [`${name}: ${now.detail}, not: ${before.detail}`];
   });
 }

@@ -6,7 +6,6 @@ import { runGate } from '../runner/gate.ts';
 import { leaveReports } from '../runner/leave.ts';
 import { FILES, writeJson } from '../runner/run-directory.ts';
 import type { HistoryLine as Line } from '../history/line.ts';
-import { say } from '../kernel/messages/message.ts';
 import { checkersOf, Judgement } from '../runner/judgement.ts';
 import { ANY_TARGET } from '../targets/dialect.ts';
 import { loadKey } from './key.ts';
@@ -120,7 +119,7 @@ async function experiment(
       type: 'measured',
       at: 3,
       from: 2,
-      what: say('target.recovered', { id: 0 }),
+      what: 'fault 0 healed → all nodes are ready and serve as before',
       ms: 1,
       budgetMs: null,
       round: 0,

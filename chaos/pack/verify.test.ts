@@ -2,8 +2,6 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../reports/results.ts';
-import { Phrasebook } from '../reports/phrasebook.ts';
-import { readProof, writeCheck } from '../reports/stored.ts';
 import { readTrouble } from '../reports/trouble.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
@@ -79,8 +77,14 @@ describe('a pack that is judged again', () => {
     await expect(verifyPack(packed(relabelled), null)).rejects.toThrow(refusal);
   });
 
+  it('with a false statement about its proofs is refused', async () => {
+    const results = { ...(JSON.parse(files['results.json'] ?? '') as Results), unproven: 'no evidence' };
+    const changed = { ...files, 'results.json': JSON.stringify(results) };
+    await expect(verifyPack(packed(changed), null)).rejects.toThrow('which fault is not proven');
+  });
+
   it('with fewer proofs than faults is refused', async () => {
-    const none = { ...files, 'evidence.json': '{"version":1,"proofs":[],"messages":[]}\n' };
+    const none = { ...files, 'evidence.json': '{"version":1,"proofs":[]}\n' };
     await expect(verifyPack(packed(none), null)).rejects.toThrow('has another result');
   });
 
@@ -99,7 +103,7 @@ describe('a pack that is judged again', () => {
     const relabelled = (history: readonly string[], writes = { ok: 0, fail: 0, info: 0 }) =>
       packed({
         'history.jsonl': [begun, ...history].join('\n'),
-        'evidence.json': '{"version":1,"proofs":[],"messages":[]}',
+        'evidence.json': '{"version":1,"proofs":[]}',
         'results.json': JSON.stringify({
           ...results,
           writes,
@@ -304,18 +308,17 @@ describe('the pack of a gate', () => {
 function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupted'): Record<string, string> {
   const interrupted = verdict === 'interrupted';
   const troubles = interrupted ? [] : [`${verdict === 'error' ? 'harness' : verdict}: no nft`];
-  const book = new Phrasebook();
   const { reasons } = verdictOf({
     checks: [],
     proofs: [],
-    troubles: troubles.map((text) => readTrouble(text, book)),
+    troubles: troubles.map(readTrouble),
     leftovers: [],
     faults: 0,
     interrupted,
   });
   return {
     'history.jsonl': `${files['history.jsonl']?.split('\n')[0]}\n`,
-    'evidence.json': '{"version":1,"proofs":[],"messages":[]}',
+    'evidence.json': '{"version":1,"proofs":[]}',
     'results.json': JSON.stringify({
       ...(JSON.parse(files['results.json'] ?? '') as Results),
       writes: { ok: 0, fail: 0, info: 0 },
@@ -323,8 +326,7 @@ function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupt
       troubles,
       interrupted,
       verdict,
-      reasons: reasons.map((reason) => book.write(reason)),
-      messages: book.phrases,
+      reasons,
     }),
   };
 }
@@ -352,7 +354,7 @@ async function honestRun(): Promise<Record<string, string>> {
   const directory = path.join(place, 'made');
   mkdirSync(directory);
   const history = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
-  const evidence = `${JSON.stringify({ version: 1, proofs: PROOFS, messages: [] })}\n`;
+  const evidence = `${JSON.stringify({ version: 1, proofs: PROOFS })}\n`;
   const write = (results: object): string => {
     const text = `${JSON.stringify(results, null, 2)}\n`;
     writeFileSync(path.join(directory, 'results.json'), text);
@@ -369,10 +371,9 @@ async function honestRun(): Promise<Record<string, string>> {
   };
   write(draft);
   const { checks } = await judgeAgain(directory);
-  const book = new Phrasebook();
   const { verdict, reasons } = verdictOf({
     checks,
-    proofs: PROOFS.map((proof) => readProof(proof, book)),
+    proofs: PROOFS,
     troubles: [],
     leftovers: [],
     faults: 1,
@@ -383,10 +384,9 @@ async function honestRun(): Promise<Record<string, string>> {
     'evidence.json': evidence,
     'results.json': write({
       ...draft,
-      checks: checks.map((check) => writeCheck(check, book)),
+      checks,
       verdict,
-      reasons: reasons.map((reason) => book.write(reason)),
-      messages: book.phrases,
+      reasons,
     }),
   };
 }

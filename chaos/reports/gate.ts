@@ -3,12 +3,9 @@
  * from the checkers' verdicts. The terminal, the page and the summary of a CI job all show these same tables.
  */
 import { quantile } from '../checkers/quantile.ts';
-import { english, say } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
+import { RECOVERY, seriesOf } from '../history/measures.ts';
 import { PromiseId } from '../kernel/promises.ts';
 import type { Verdict } from '../kernel/verdict.ts';
-import { Phrasebook } from './phrasebook.ts';
-import { whyUnproven } from './results.ts';
 import type { GateResults, Results, Run } from './results.ts';
 
 /** One run of one scenario of a gate. */
@@ -17,7 +14,7 @@ export interface Attempt extends Run {
   readonly breaks: readonly string[];
   /** how it counts for the gate: with `breaks`, it passes if exactly these failed */
   readonly verdict: Verdict;
-  readonly reasons: readonly Localized[];
+  readonly reasons: readonly string[];
   /** it was inconclusive, and the next attempt counts instead */
   readonly isRepeated: boolean;
 }
@@ -33,17 +30,17 @@ export interface Gate {
 type Tone = 'good' | 'bad' | 'unsure';
 
 export interface Cell {
-  readonly text: Localized;
+  readonly text: string;
   readonly tone?: Tone;
   /** what an abbreviation stands for */
-  readonly means?: Localized;
+  readonly means?: string;
   /** the run that it is about */
   readonly run?: Run;
 }
 
 export interface Table {
-  readonly title: Localized;
-  readonly note?: Localized;
+  readonly title: string;
+  readonly note?: string;
   readonly head: readonly Cell[];
   readonly rows: readonly (readonly Cell[])[];
 }
@@ -57,6 +54,28 @@ const SIGNS = {
   none: { text: '·' },
 } as const satisfies Record<string, Cell>;
 type Sign = keyof typeof SIGNS;
+
+const VERDICTS = {
+  pass: 'pass',
+  fail: 'FAIL',
+  inconclusive: 'inconclusive',
+  unsupported: 'skipped',
+  error: 'lab error',
+  interrupted: 'interrupted',
+} as const;
+
+const PROMISES = {
+  P1: 'acknowledged writes survive',
+  P2: 'the nodes converge',
+  P3: 'the mode is honest',
+  P4: 'one lung is enough',
+  P5: 'no conflict is swallowed',
+  P6: 'only members take part',
+  P7: 'bad input changes nothing',
+  P8: 'a root means something',
+  P9: 'stored data stays',
+  P10: 'traffic and reads are private',
+} as const;
 
 const REASONS_SHOWN = 3;
 
@@ -74,36 +93,30 @@ export function tablesOf(gate: Gate): readonly Table[] {
 }
 
 /** What the verdict alone would hide: skipped scenarios, and repeated ones. */
-export function remarksOf({ results, attempts }: Gate): readonly Localized[] {
+export function remarksOf({ results, attempts }: Gate): readonly string[] {
   const named = (those: readonly Attempt[]): readonly string[] => those.map((one) => one.results.scenario);
   const skipped = named(attempts.filter(({ verdict }) => verdict === 'unsupported'));
   const refused = skipped.filter((name) => !results.allowedSkips.includes(name));
   const repeated = named(attempts.filter(({ isRepeated }) => isRepeated));
   return [
-    ...(skipped.length > 0 ? [say('gate.partial', { names: skipped.join(', ') })] : []),
-    ...(refused.length > 0 ? [say('gate.allow', { names: refused.join(', ') })] : []),
-    ...(repeated.length > 0 ? [say('gate.repeated', { names: repeated.join(', ') })] : []),
+    ...(skipped.length > 0 ? [`partial: skipped ${skipped.join(', ')}`] : []),
+    ...(refused.length > 0 ? [`in CI, a skip needs --allow-skip NAME: ${refused.join(', ')}`] : []),
+    ...(repeated.length > 0 ? [`repeated once: ${repeated.join(', ')}`] : []),
   ];
 }
 
 /** Like `PASS (partial: skipped disk-full)`. */
 export function verdictLineOf(gate: Gate): string {
-  const remarks = remarksOf(gate).map(english).join('; ');
+  const remarks = remarksOf(gate).join('; ');
   return `${gate.results.verdict.toUpperCase()}${remarks === '' ? '' : ` (${remarks})`}`;
 }
 
-export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts }: Gate): Localized {
+export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts }: Gate): string {
   const counted = attempts.filter(({ isRepeated }) => !isRepeated);
   const passed = counted.filter(({ verdict }) => verdict === 'pass').length;
   const seconds = Math.round(tookMs / 1000);
-  return say('gate.total', {
-    passed,
-    all: counted.length,
-    nodes,
-    backend: say(`backend.${backend}`),
-    seed,
-    seconds,
-  });
+  const cluster = `${nodes} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
+  return `${passed} of ${counted.length} scenarios passed on ${cluster}, seed ${seed}, in ${seconds} s`;
 }
 
 function matrixOf({ attempts, properties }: Gate): Table {
@@ -112,12 +125,12 @@ function matrixOf({ attempts, properties }: Gate): Table {
   );
   const head = shown.map((id) => ({ text: id, means: meaningOf(id, attempts) }));
   return {
-    title: say('gate.matrix'),
-    note: say('gate.signs'),
-    head: [...cells(say('gate.scenario'), say('gate.verdict')), ...head, { text: say('gate.took') }],
+    title: 'What each scenario has shown',
+    note: '✓ held, ✕ broken, ? undecided, ! broken as known, · not tested',
+    head: [...cells('scenario', 'verdict'), ...head, { text: 'took' }],
     rows: attempts.map((one) => [
       nameOf(one),
-      { text: say(`verdict.${one.verdict}`), tone: toneOf(one.verdict) },
+      { text: VERDICTS[one.verdict], tone: toneOf(one.verdict) },
       ...shown.map((id) => SIGNS[signOf(one, id)]),
       { text: `${Math.round(one.results.tookMs / 1000)} s` },
     ]),
@@ -129,13 +142,18 @@ function signOf({ results, breaks }: Attempt, id: string): Sign {
   const checks = results.checks.filter((check) => isAbout(check, id));
   const signs = checks.map(({ checker, verdict }): Sign => {
     if (verdict === 'fail') return breaks.includes(checker) ? 'known' : 'fail';
-    return whyUnproven(results) === null ? verdict : 'unknown';
+    return results.unproven === null ? verdict : 'unknown';
   });
   return (Object.keys(SIGNS) as Sign[]).find((sign) => signs.includes(sign)) ?? 'none';
 }
 
 /** The lattice's gate tests only a part of these promises. */
-const WITH_GAPS = ['P1', 'P6', 'P9', 'P10'] as const;
+const GAPS = {
+  P1: 'no scenario kills all nodes at the moment when a writer loses its disk',
+  P6: 'only one member lies; no member is revoked (`chaos adversaries` does that)',
+  P9: 'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge',
+  P10: 'only the traffic between members is checked; closed reads and TLS of the API are not',
+} as const;
 
 function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Table {
   const isDecided = (id: string): boolean =>
@@ -143,29 +161,31 @@ function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Tab
   const undecided = properties.filter((id) => !isDecided(id));
   const skipped = counted.filter(({ verdict }) => verdict === 'unsupported');
   return {
-    title: say('gate.not-covered'),
-    head: cells(say('gate.what'), say('gate.why')),
+    title: 'Not covered',
+    head: cells('what', 'why'),
     rows: [
-      ...undecided.map((id) => cells(id, say('gate.undecided', { what: meaningOf(id, counted) }))),
-      ...WITH_GAPS.filter((id) => properties.includes(id) && isDecided(id)).map((id) =>
-        cells(id, say(`gate.gap-${id}`)),
-      ),
+      ...undecided.map((id) => cells(id, `${meaningOf(id, counted)}: no scenario has decided this`)),
+      ...Object.entries(GAPS)
+        .filter(([id]) => properties.includes(id) && isDecided(id))
+        .map((gap) => cells(...gap)),
       ...skipped.map((one) => [nameOf(one), { text: one.reasons[0] ?? '' }]),
-      ...(results.notRun.length > 0 ? [cells(say('gate.not-run'), results.notRun.join(', '))] : []),
+      ...(results.notRun.length > 0 ? [cells('not run', results.notRun.join(', '))] : []),
     ],
   };
 }
 
 function exceptionsOf(counted: readonly Attempt[]): Table {
   return {
-    title: say('gate.exceptions'),
-    head: cells(say('gate.scenario'), say('gate.checker'), say('gate.why')),
+    title: 'Exceptions',
+    head: cells('scenario', 'checker', 'why'),
     rows: counted.flatMap((one) => {
-      const { exceptions = [], messages } = one.results;
-      const book = new Phrasebook(messages);
+      const { exceptions = [] } = one.results;
       return [
-        ...exceptions.map(({ checker, reason }) => [nameOf(one), ...cells(checker, book.read(reason))]),
-        ...one.breaks.map((checker) => [nameOf(one), ...cells(checker, say('gate.known'))]),
+        ...exceptions.map(({ checker, reason }) => [nameOf(one), ...cells(checker, reason)]),
+        ...one.breaks.map((checker) => [
+          nameOf(one),
+          ...cells(checker, 'known to break here, and must break'),
+        ]),
       ];
     }),
   };
@@ -173,8 +193,8 @@ function exceptionsOf(counted: readonly Attempt[]): Table {
 
 function reasonsOf({ attempts }: Gate): Table {
   return {
-    title: say('gate.reasons'),
-    head: cells(say('gate.scenario'), say('gate.why')),
+    title: 'Why runs did not pass',
+    head: cells('scenario', 'why'),
     rows: attempts
       .filter(({ verdict }) => verdict !== 'unsupported')
       .flatMap((one) => one.reasons.slice(0, REASONS_SHOWN).map((text) => [nameOf(one), { text }])),
@@ -183,33 +203,24 @@ function reasonsOf({ attempts }: Gate): Table {
 
 /** Recoveries without a budget get a row too, because the slowest recovery of a gate is often among them. */
 function timesOf({ results }: Gate, counted: readonly Attempt[]): Table {
-  const all = counted.flatMap(({ results: { measurements, messages } }) => {
-    const book = new Phrasebook(messages);
-    return measurements
-      .map(({ what, ms, budgetMs }) => ({
-        what: withoutNames(book.read(what)),
-        ms: ms ?? Infinity,
-        budgetMs,
-      }))
-      .filter(({ what, budgetMs }) => budgetMs !== null || isRecovery(what));
-  });
-  const shown = (ms: number): Localized => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : say('gate.never'));
-  const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${english(what)} ${budgetMs}`);
+  const all = counted
+    .flatMap((one) => one.results.measurements)
+    .filter(({ what, budgetMs }) => budgetMs !== null || what === RECOVERY)
+    .map(({ what, ms, budgetMs }) => ({ what: seriesOf(what), ms: ms ?? Infinity, budgetMs }));
+  const shown = (ms: number): string => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : 'never');
+  const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${what} ${budgetMs}`);
   return {
-    title: say('gate.times'),
-    ...(results.target === undefined && results.backend !== 'simulated' && { note: say('gate.budgets') }),
-    head: cells(
-      say('gate.what'),
-      say('gate.median'),
-      say('gate.slowest'),
-      say('gate.budget'),
-      say('gate.met'),
-    ),
+    title: 'Measured times and budgets',
+    ...(results.target === undefined &&
+      results.backend !== 'simulated' && {
+        note: 'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
+      }),
+    head: cells('what', 'median', 'slowest', 'budget', 'met'),
     rows: Array.from(kinds.values(), (samples) => {
       const { what = '', budgetMs = null } = samples[0] ?? {};
       const times = samples.map(({ ms }) => ms);
       const measured = cells(what, shown(quantile(times, 0.5)), shown(Math.max(...times)));
-      if (budgetMs === null) return [...measured, ...cells(say('gate.no-budget'), '')];
+      if (budgetMs === null) return [...measured, ...cells('no budget', '')];
       const met = times.filter((ms) => ms <= budgetMs).length;
       return [
         ...measured,
@@ -220,25 +231,14 @@ function timesOf({ results }: Gate, counted: readonly Attempt[]): Table {
   };
 }
 
-function isRecovery(what: Localized): boolean {
-  return typeof what !== 'string' && what.code === 'measured.recovered';
-}
-
-/** The same measurement on another node, or after another fault, is one more sample of it. */
-function withoutNames(what: Localized): Localized {
-  return typeof what === 'string'
-    ? what
-    : { ...what, params: { ...what.params, node: say('gate.a-node'), id: 'N' } };
-}
-
-function meaningOf(id: string, attempts: readonly Attempt[]): Localized {
+function meaningOf(id: string, attempts: readonly Attempt[]): string {
   const promise = PromiseId.safeParse(id).data;
-  if (promise !== undefined) return say(`promise.${promise}`);
+  if (promise !== undefined) return PROMISES[promise];
   for (const { results } of attempts) {
     const check = results.checks.find((one) => isAbout(one, id));
-    if (check !== undefined) return new Phrasebook(results.messages).read(check.claim);
+    if (check !== undefined) return check.claim;
   }
-  return say('gate.unclaimed');
+  return 'not checked';
 }
 
 function isAbout({ checker, promises = [] }: Results['checks'][number], id: string): boolean {
@@ -247,13 +247,13 @@ function isAbout({ checker, promises = [] }: Results['checks'][number], id: stri
 
 function nameOf(attempt: Attempt): Cell {
   const name = attempt.results.scenario;
-  return { text: attempt.isRepeated ? say('gate.first-attempt', { name }) : name, run: attempt };
+  return { text: attempt.isRepeated ? `${name}, first attempt` : name, run: attempt };
 }
 
 function toneOf(verdict: Verdict): Tone {
   return verdict === 'pass' ? 'good' : verdict === 'fail' ? 'bad' : 'unsure';
 }
 
-function cells(...texts: readonly Localized[]): readonly Cell[] {
+function cells(...texts: readonly string[]): readonly Cell[] {
   return texts.map((text) => ({ text }));
 }

@@ -1,4 +1,3 @@
-import { english } from '../kernel/messages/message.ts';
 import { renderJunit } from './junit.ts';
 import { trouble } from './trouble.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
@@ -37,7 +36,7 @@ describe('junit.xml', () => {
     ['unsupported', 0],
     ['inconclusive', 1],
   ] as const)('gives a skipped run that counts as %s %d errors', (verdict, errors) => {
-    const troubles = [english(trouble('unsupported', 'no disk').said)];
+    const troubles = [trouble('unsupported', 'no disk').said];
     const results = { ...sampleResults(), checks: [], troubles, verdict };
     expect(renderJunit([{ results, proofs: [] }])).toContain(`errors="${errors}" skipped="1"`);
   });
@@ -52,7 +51,7 @@ describe('junit.xml', () => {
           claim: HOSTILE,
           verdict: 'fail' as const,
           detail: HOSTILE,
-          violations: [{ text: HOSTILE, at: null, node: HOSTILE }],
+          violations: [{ what: HOSTILE, at: null, node: HOSTILE }],
         },
       ],
     };

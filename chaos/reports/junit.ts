@@ -1,6 +1,5 @@
 /** Results as JUnit XML for CI systems: one suite per run, one case per claim and per check of a fault. */
 import type { Gate } from './gate.ts';
-import { Phrasebook } from './phrasebook.ts';
 import type { Proof, Results } from './results.ts';
 import { readTrouble } from './trouble.ts';
 
@@ -78,7 +77,7 @@ function suiteOf({ results, proofs, isRepeated = false }: Judged): Suite {
 }
 
 function caseOfCheck({ claim, verdict, detail, violations }: Results['checks'][number]): Case {
-  const text = [detail, ...violations.map((violation) => violation.text)].join('\n');
+  const text = [detail, ...violations.map(({ what }) => what)].join('\n');
   const outcomes = { pass: 'passed', fail: 'failure', unknown: 'error' } as const;
   return { name: claim, outcome: outcomes[verdict], text };
 }
@@ -107,10 +106,9 @@ function casesOfRun(results: Results, others: readonly Case[]): readonly Case[] 
 
 function casesOfLab(results: Results): readonly Case[] {
   const texts = [...results.troubles, ...results.cleanUp.leftovers.map((what) => `left behind: ${what}`)];
-  const book = new Phrasebook(results.messages);
   const troubles = texts.map((text): Case => ({
     name: 'the lab',
-    outcome: readTrouble(text, book).kind === 'unsupported' ? 'skipped' : 'error',
+    outcome: readTrouble(text).kind === 'unsupported' ? 'skipped' : 'error',
     text,
   }));
   return results.interrupted

@@ -5,12 +5,9 @@
 import { z } from 'zod';
 import { NODES_MAX } from '../faults/schema.ts';
 import { Name } from '../kernel/files.ts';
-import { Localized } from '../kernel/messages/message.ts';
 import { PromiseId } from '../kernel/promises.ts';
 import { Verdict } from '../kernel/verdict.ts';
 import { Schedule } from '../nemesis/schedule.ts';
-import type { Message } from '../kernel/messages/message.ts';
-import { Phrases } from './phrasebook.ts';
 
 export const VERSION = 1;
 
@@ -38,7 +35,7 @@ const CheckResult = z.strictObject({
   detail: Text,
   /** on the history's clock, and where */
   violations: z
-    .array(z.strictObject({ text: Text, at: z.number().nullable(), node: z.string().max(100).nullable() }))
+    .array(z.strictObject({ what: Text, at: z.number().nullable(), node: z.string().max(100).nullable() }))
     .max(10_000)
     .readonly(),
   /** by name; the name ends in the unit */
@@ -105,6 +102,8 @@ export const Results = z.strictObject({
   verdict: Verdict,
   /** why it is not a pass, one line each */
   reasons: Texts,
+  /** why a fault of this run is not proven; null: all are */
+  unproven: Text.nullable(),
   writes: z.strictObject({ ok: Count, fail: Count, info: Count }),
   measurements: z.array(Measurement).max(100_000).readonly(),
   checks: z.array(CheckResult).max(1_000).readonly(),
@@ -114,8 +113,6 @@ export const Results = z.strictObject({
   interrupted: z.boolean(),
   cleanUp: z.strictObject({ leftovers: Texts, removed: Count }),
   environment: Environment,
-  /** the message code and parameters of each text above */
-  messages: Phrases,
 });
 export type Results = z.infer<typeof Results>;
 
@@ -124,19 +121,9 @@ export function isOfTarget({ target }: Pick<Results, 'target'>): boolean {
   return target !== undefined;
 }
 
-/** @returns why a fault of this run is not proven; null: all are */
-export function whyUnproven({ reasons, messages }: Results): Message | null {
-  const codes = ['reason.no-evidence', 'reason.check-failed', 'reason.proofs'];
-  return (
-    messages.find(({ text, message }) => codes.includes(message.code) && reasons.includes(text))?.message ??
-    null
-  );
-}
-
 export const EvidenceFile = z.strictObject({
   version: z.literal(VERSION),
   proofs: z.array(Proof).max(100_000).readonly(),
-  messages: Phrases,
 });
 export type EvidenceFile = z.infer<typeof EvidenceFile>;
 
@@ -147,7 +134,7 @@ export type EvidenceFile = z.infer<typeof EvidenceFile>;
 export const Order = z.strictObject({
   version: z.literal(VERSION),
   scenario: Name,
-  says: Localized,
+  says: Text,
   backend: Backend,
   /** how many serve clients; null: the target's default */
   nodes: z.int().min(1).max(NODES_MAX).nullable(),

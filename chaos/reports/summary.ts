@@ -1,5 +1,4 @@
 /** The gate in Markdown, for the summary page that a CI job may write ($GITHUB_STEP_SUMMARY). */
-import { english } from '../kernel/messages/message.ts';
 import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
 import type { Cell, Gate, Table } from './gate.ts';
 
@@ -9,26 +8,23 @@ export function renderSummary(gate: Gate): string {
   return [
     `## ${sign} ${target === undefined ? '' : `${plain(target)}: `}${plain(verdictLineOf(gate))}`,
     '',
-    `${english(totalOf(gate))}, on ${plain(environment.cpu)}, ${plain(environment.kernel)}.`,
+    `${totalOf(gate)}, on ${plain(environment.cpu)}, ${plain(environment.kernel)}.`,
     '',
     ...tablesOf(gate).flatMap(linesOf),
   ].join('\n');
 }
 
 function linesOf({ title, note, head, rows }: Table): readonly string[] {
-  const line = (cells: readonly Cell[]): string =>
-    `| ${cells.map(({ text }) => plain(english(text))).join(' | ')} |`;
+  const line = (cells: readonly Cell[]): string => `| ${cells.map(({ text }) => plain(text)).join(' | ')} |`;
   return [
-    `### ${english(title)}`,
+    `### ${title}`,
     '',
     line(head),
     `|${'---|'.repeat(head.length)}`,
     ...rows.map(line),
     '',
-    ...(note === undefined ? [] : [english(note), '']),
-    ...head.flatMap(({ text, means }) =>
-      means === undefined ? [] : `- ${english(text)}: ${english(means)}`,
-    ),
+    ...(note === undefined ? [] : [note, '']),
+    ...head.flatMap(({ text, means }) => (means === undefined ? [] : `- ${text}: ${means}`)),
     '',
   ];
 }

@@ -1,6 +1,5 @@
 /** Results as plain text, for a terminal or a CI log. */
 import { addToJson } from '../kernel/json-output.ts';
-import { english } from '../kernel/messages/message.ts';
 import { EXIT_CODES } from '../kernel/verdict.ts';
 import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
 import type { Cell, Gate } from './gate.ts';
@@ -107,17 +106,15 @@ export function prefixed(prefix: string, text: string): string {
 
 /** The tables of a gate, and its verdict. */
 export function renderGate(gate: Gate): string {
-  const texts = (cells: readonly Cell[]): readonly string[] => cells.map(({ text }) => english(text));
+  const texts = (cells: readonly Cell[]): readonly string[] => cells.map(({ text }) => text);
   const lines = [
     '',
     ...tablesOf(gate).flatMap(({ title, note, head, rows }) => [
-      `${english(title)}${note === undefined ? '' : ` (${english(note)})`}`,
-      ...head.flatMap(({ text, means }) =>
-        means === undefined ? [] : `  ${english(text)}: ${english(means)}`,
-      ),
+      `${title}${note === undefined ? '' : ` (${note})`}`,
+      ...head.flatMap(({ text, means }) => (means === undefined ? [] : `  ${text}: ${means}`)),
       ...table(texts(head), rows.map(texts)),
     ]),
-    english(totalOf(gate)),
+    totalOf(gate),
     `reports in ${gate.directory}`,
     `verdict: ${verdictLineOf(gate)}`,
   ];

@@ -31,8 +31,8 @@ describe('a timeline', () => {
     );
     story.fault({ kind: 'kill', nodes: ['c'] }, 6_000, 7_000, ['c']);
     expect(timelineOf(story).bands).toMatchObject([
-      { from: 1_000, to: 5_000, label: { code: 'fault.p2p-cut' }, nodes: ['b'] },
-      { from: 6_000, to: 7_000, label: { code: 'fault.kill' }, nodes: ['c'] },
+      { from: 1_000, to: 5_000, label: 'P2P cut', nodes: ['b'] },
+      { from: 6_000, to: 7_000, label: 'killed', nodes: ['c'] },
     ]);
   });
 

@@ -1,12 +1,11 @@
 /** Builds the timeline of a run from its history, line by line and in bounded memory. */
+import { FAULT_LABELS } from '../faults/labels.ts';
 import { FACT_PREFIX } from '../lattice/keys.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { lungsOf } from '../faults/schema.ts';
 import type { Operation } from '../history/adapter-lines.ts';
 import { Operations } from '../history/adapter-operations.ts';
 import type { HistoryLine, LineOf } from '../history/line.ts';
-import { say, sayKnown } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { Change, Lane, LaneMode, Mark, Timeline, Write } from './timeline.ts';
 
 interface GrowingLane extends Lane {
@@ -27,7 +26,7 @@ interface GrowingBand {
   readonly id: number;
   readonly from: number;
   to: number | null;
-  readonly label: Localized;
+  readonly label: string;
   readonly nodes: readonly string[];
 }
 
@@ -82,13 +81,13 @@ export class TimelineOf {
         this.#marks.push({ at: line.at, label: forced(line.mode), node: line.node });
         return;
       case 'mark':
-        this.#marks.push({ at: line.at, label: say(`mark.${line.mark}`), node: line.node });
+        this.#marks.push({ at: line.at, label: line.mark, node: line.node });
         return;
       case 'died':
-        this.#marks.push({ at: line.at, label: say('mark.crashed'), node: line.node });
+        this.#marks.push({ at: line.at, label: 'crashed', node: line.node });
         return;
       case 'limit':
-        this.#marks.push({ at: line.at, label: say('mark.timed-out', { what: line.what }), node: '' });
+        this.#marks.push({ at: line.at, label: `timeout: ${line.what}`, node: '' });
         return;
       case 'genesis':
       case 'payment':
@@ -139,13 +138,12 @@ export class TimelineOf {
   }
 }
 
-function labelOf(spec: FaultSpec): Localized {
-  if (spec.kind === 'partition') return say(`fault.${lungsOf(spec)}-cut`);
-  return sayKnown(`fault.${spec.kind}`) ?? spec.kind;
+function labelOf(spec: FaultSpec): string {
+  return FAULT_LABELS[spec.kind === 'partition' ? `${lungsOf(spec)}-cut` : spec.kind] ?? spec.kind;
 }
 
-function forced(mode: LineOf<'force'>['mode']): Localized {
-  return mode === null ? say('mark.automatic') : say('mark.forced', { mode });
+function forced(mode: LineOf<'force'>['mode']): string {
+  return mode === null ? 'automatic again' : `${mode} forced`;
 }
 
 /** The nodes that a partition separates from the most others; with two equal halves, all nodes. */

@@ -2,7 +2,6 @@
  * The timeline of a run: mode and root of each node, active faults, and how long each acknowledged write took to be
  * readable on all nodes.
  */
-import type { Localized } from '../kernel/messages/message.ts';
 
 /** A sync_mode, or `down` without an answer. A target file has no modes: there, the outcome of the last write. */
 export type LaneMode = 'P2P' | 'HTTP' | 'NONE' | 'down' | 'ok' | 'info' | 'fail';
@@ -27,7 +26,7 @@ export interface Band {
   readonly from: number;
   /** null: it was never lifted */
   readonly to: number | null;
-  readonly label: Localized;
+  readonly label: string;
   /** the affected nodes; empty: all */
   readonly nodes: readonly string[];
 }
@@ -42,7 +41,7 @@ export interface Write {
 
 export interface Mark {
   readonly at: number;
-  readonly label: Localized;
+  readonly label: string;
   readonly node: string;
 }
 

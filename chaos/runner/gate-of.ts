@@ -19,6 +19,7 @@ export function gateOf(options: GateOfOptions): Promise<Gate> {
   const { target, ...rest } = options;
   const chosen = entriesOf(options);
   return runGate({
+    translations: target.translations,
     ...rest,
     ...(target.name !== undefined && { target: target.name }),
     properties: target.properties,

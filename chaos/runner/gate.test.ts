@@ -3,7 +3,8 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
-import { english, say } from '../kernel/messages/message.ts';
+import { RECOVERY } from '../history/measures.ts';
+import { TRANSLATIONS } from '../lattice/portuguese.ts';
 import type { Results } from '../reports/results.ts';
 import { runGate } from './gate.ts';
 import type { GateOptions } from './gate.ts';
@@ -19,8 +20,8 @@ const check = (checker: string, verdict: Check['verdict'], ...promises: ('P1' | 
   violations: [],
   promises,
 });
-const missing = say('reason.no-evidence', { what: 'the cut' });
-const UNPROVEN = { reasons: [english(missing)], messages: [{ text: english(missing), message: missing }] };
+const missing = 'the cut: no evidence';
+const UNPROVEN = { reasons: [missing], unproven: missing };
 const PASS = { verdict: 'pass', reasons: [], checks: [check('x', 'pass', 'P1')] } as const;
 const FAIL = { verdict: 'fail', checks: [check('x', 'fail', 'P1')] } as const;
 const OPEN = { ...PASS, ...UNPROVEN, verdict: 'inconclusive' } as const;
@@ -111,12 +112,9 @@ it('shows what the checkers concluded about each promise, what is not covered, a
 });
 
 it('shows the slowest recovery, even if its scenario sets no budget', async () => {
-  const message = say('measured.recovered');
-  const what = english(message);
   const recovery = (ms: number, budgetMs: number | null): Partial<Results> => ({
     ...PASS,
-    measurements: [{ what, from: 0, ms, budgetMs, round: 0 }],
-    messages: [{ text: what, message }],
+    measurements: [{ what: RECOVERY, from: 0, ms, budgetMs, round: 0 }],
   });
   const { text } = await gateOf({ a: [recovery(8_000, 2_000)], b: [recovery(27_000, null)] });
   expect(text).toMatch(/^healed .* 8000 ms +2000 ms +0\/1\nhealed .* 27000 ms +no budget$/m);
@@ -128,7 +126,11 @@ it.each([
   [{ target: 'shop' }, false],
 ] as const)('with %j, it says that a missed budget may pass: %s', async (options, isSaid) => {
   const { text } = await gateOf({ a: [PASS] }, options);
-  expect(text.includes(english(say('gate.budgets')))).toBe(isSaid);
+  expect(
+    text.includes(
+      'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
+    ),
+  ).toBe(isSaid);
 });
 
 it('links its page to the runs, and lets no text become markup', async () => {
@@ -166,7 +168,14 @@ async function gateOf(
   }));
   const { signal } = new AbortController();
   const about = { backend: 'processes', seed: 7, properties: ['P1', 'P2'] } as const;
-  const { results, directory } = await runGate({ ...about, entries, resultsIn, signal, ...options });
+  const { results, directory } = await runGate({
+    ...about,
+    translations: TRANSLATIONS,
+    entries,
+    resultsIn,
+    signal,
+    ...options,
+  });
   const read = (file: string): string => readFileSync(path.resolve(directory, file), 'utf8');
   const text = write.mock.calls.map(([written]) => String(written)).join('');
   return {

@@ -5,7 +5,6 @@
 import { appendFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isInterrupted } from '../kernel/interrupt.ts';
-import { english } from '../kernel/messages/message.ts';
 import type { Attempt, Gate } from '../reports/gate.ts';
 import { renderGateReport } from '../reports/html/gate-report.ts';
 import { renderGateJunit } from '../reports/junit.ts';
@@ -14,6 +13,7 @@ import { GATE_VERSION, toldByGate } from '../reports/results.ts';
 import type { GateResults, Run } from '../reports/results.ts';
 import { renderSummary } from '../reports/summary.ts';
 import { renderGate } from '../reports/text.ts';
+import type { Translations } from '../reports/translation.ts';
 import { describeEnvironment } from './environment.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import { comparedWith, verdictOfGate } from './verdict.ts';
@@ -31,6 +31,7 @@ export interface GateOptions extends GateChoices, Pick<GateResults, 'target' | '
   readonly properties: readonly string[];
   /** scenarios of the whole gate that are not among the entries */
   readonly leftOut?: readonly string[];
+  readonly translations?: Translations | undefined;
   readonly resultsIn: string;
   readonly signal: AbortSignal;
 }
@@ -92,7 +93,7 @@ export async function runGate(options: GateOptions): Promise<Gate> {
     notRun: [...entries.slice(done).map(({ name }) => name), ...(options.leftOut ?? [])],
     environment: await describeEnvironment(options.backend === 'containers', []),
   };
-  return report({ results, attempts, properties: options.properties, directory });
+  return report({ results, attempts, properties: options.properties, directory }, options.translations);
 }
 
 async function attempt(
@@ -102,14 +103,14 @@ async function attempt(
 ): Promise<Attempt> {
   const ended = await run({ resultsIn, progress: (line) => progress.step(`${name}: ${line}`) });
   const { verdict, reasons } = comparedWith(breaks, ended.results);
-  progress.ended({ ...ended.results, verdict, reasons: reasons.map(english) });
+  progress.ended({ ...ended.results, verdict, reasons: reasons });
   return { ...ended, breaks, verdict, reasons, isRepeated: false };
 }
 
-function report(gate: Gate): Gate {
+function report(gate: Gate, translations?: Translations): Gate {
   writeJson(gate.directory, FILES.results, gate.results);
   writeFileSync(path.join(gate.directory, FILES.junit), renderGateJunit(gate));
-  writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate));
+  writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate, translations));
   process.stdout.write(renderGate(gate));
   const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
   if (summary !== '') appendFileSync(summary, renderSummary(gate));

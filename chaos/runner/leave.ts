@@ -2,31 +2,28 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { CloseReport } from '../kernel/cluster.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { CheckResult } from '../checkers/checker.ts';
 import { renderReport } from '../reports/html/run-report.ts';
 import { renderJunit } from '../reports/junit.ts';
-import { Phrasebook } from '../reports/phrasebook.ts';
 import { VERSION } from '../reports/results.ts';
-import type { Environment, EvidenceFile, Order, Results, Run } from '../reports/results.ts';
-import { writeCheck, writeMeasurement, writeProof } from '../reports/stored.ts';
-import type { Proven } from '../reports/stored.ts';
+import type { Environment, EvidenceFile, Order, Proof, Results, Run } from '../reports/results.ts';
 import type { Timeline } from '../reports/timeline.ts';
 import type { Measurement } from '../nemesis/lab.ts';
+import type { Translations } from '../reports/translation.ts';
 import type { Scenario } from '../scenarios/scenario.ts';
 import { FILES, writeJson } from './run-directory.ts';
-import { verdictOf } from './verdict.ts';
+import { unprovenOf, verdictOf } from './verdict.ts';
 import type { Trouble } from '../reports/trouble.ts';
 
 interface Happened {
   readonly nodes: readonly string[];
   readonly measurements: readonly Measurement[];
-  readonly proofs: readonly Proven[];
+  readonly proofs: readonly Proof[];
   readonly troubles: readonly Trouble[];
   readonly cleanUp: CloseReport;
   readonly checks: readonly CheckResult[];
   /** checkers that the scenario switches off */
-  readonly exceptions?: readonly { readonly checker: string; readonly reason: Localized }[];
+  readonly exceptions?: readonly { readonly checker: string; readonly reason: string }[];
   readonly writes: Results['writes'];
   /** faults that were injected */
   readonly faults: number;
@@ -35,6 +32,7 @@ interface Happened {
   readonly runId: string;
   readonly scenario: Pick<Scenario, 'name' | 'says'>;
   readonly target?: string;
+  readonly translations?: Translations | undefined;
   readonly order: Pick<Order, 'backend' | 'rounds' | 'seed'>;
   readonly startedAt: string;
   readonly tookMs: number;
@@ -43,24 +41,18 @@ interface Happened {
 
 export function leaveReports(directory: string, happened: Happened): Run {
   const results = resultsOf(happened);
-  const evidence = evidenceOf(happened.proofs);
+  const evidence: EvidenceFile = { version: VERSION, proofs: happened.proofs };
   const { proofs } = evidence;
   writeJson(directory, FILES.results, results);
   writeJson(directory, FILES.evidence, evidence);
   writeFileSync(path.join(directory, FILES.junit), renderJunit([{ results, proofs }]));
   const { timeline } = happened;
-  const report = renderReport({ results, evidence, timeline });
+  const report = renderReport({ results, evidence, timeline, translations: happened.translations });
   writeFileSync(path.join(directory, FILES.report), report);
   return { results, proofs, directory };
 }
 
-function evidenceOf(proofs: readonly Proven[]): EvidenceFile {
-  const book = new Phrasebook();
-  return { version: VERSION, proofs: proofs.map((one) => writeProof(one, book)), messages: book.phrases };
-}
-
 function resultsOf(happened: Happened): Results {
-  const book = new Phrasebook();
   const { scenario, order, nodes, checks, proofs, troubles, cleanUp, faults, interrupted } = happened;
   const { leftovers } = cleanUp;
   const { verdict, reasons } = verdictOf({ checks, proofs, troubles, leftovers, faults, interrupted });
@@ -69,7 +61,7 @@ function resultsOf(happened: Happened): Results {
     runId: happened.runId,
     scenario: scenario.name,
     ...(happened.target !== undefined && { target: happened.target }),
-    says: book.write(scenario.says),
+    says: scenario.says,
     backend: order.backend,
     nodes,
     rounds: order.rounds,
@@ -77,15 +69,19 @@ function resultsOf(happened: Happened): Results {
     startedAt: happened.startedAt,
     tookMs: happened.tookMs,
     verdict,
-    reasons: reasons.map((reason) => book.write(reason)),
+    reasons,
+    unproven: unprovenOf(happened)[0] ?? null,
     writes: happened.writes,
-    measurements: happened.measurements.map((one) => writeMeasurement(one, book)),
-    checks: checks.map((check) => writeCheck(check, book)),
-    exceptions: (happened.exceptions ?? []).map((one) => ({ ...one, reason: book.write(one.reason) })),
-    troubles: troubles.map(({ said }) => book.write(said)),
+    // JSON has no Infinity, so "never" is stored as null.
+    measurements: happened.measurements.map((one) => ({
+      ...one,
+      ms: Number.isFinite(one.ms) ? one.ms : null,
+    })),
+    checks,
+    exceptions: happened.exceptions ?? [],
+    troubles: troubles.map(({ said }) => said),
     interrupted,
     cleanUp,
     environment: happened.environment,
-    messages: book.phrases,
   };
 }

@@ -9,8 +9,6 @@ import { BackendUnavailableError, NodeStartError } from '../kernel/cluster.ts';
 import type { CloseReport, LabBackend } from '../kernel/cluster.ts';
 import { FaultError, FaultUnsupportedError } from '../kernel/fault.ts';
 import { isInterrupted, UncaughtError } from '../kernel/interrupt.ts';
-import { english, say } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import { Secrets } from '../kernel/secrets.ts';
 import { seeded } from '../kernel/seeded.ts';
@@ -21,8 +19,7 @@ import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import type { AnyCluster, Lab, Measurement } from '../nemesis/lab.ts';
 import { VERSION } from '../reports/results.ts';
-import type { Order, Run } from '../reports/results.ts';
-import type { Proven } from '../reports/stored.ts';
+import type { Order, Proof, Run } from '../reports/results.ts';
 import { TimelineOf } from '../reports/timeline-of.ts';
 import { trouble } from '../reports/trouble.ts';
 import type { Trouble, TroubleKind } from '../reports/trouble.ts';
@@ -81,7 +78,7 @@ class Running {
   readonly #judgement: Judgement;
   readonly #timeline: TimelineOf;
   readonly #secrets = new Secrets();
-  readonly #proofs: Proven[] = [];
+  readonly #proofs: Proof[] = [];
   readonly #troubles: Trouble[] = [];
   #opened: Opened | null = null;
   #cleanUp: CloseReport = { leftovers: [], removed: 0 };
@@ -120,6 +117,7 @@ class Running {
       runId: this.#runId,
       scenario: { name: this.#name, says: scenario.says },
       ...(target.name !== undefined && { target: target.name }),
+      translations: target.translations,
       order: { backend, rounds, seed },
       nodes: this.#nodes,
       startedAt,
@@ -199,8 +197,8 @@ class Running {
     const { ms, what, from, budgetMs, round } = measurement;
     // The new state appeared before its supposed cause, so there is no time to measure.
     if (ms < 0) {
-      progress(`not measured, the new state was there before its cause: ${english(what)}`);
-      const why = say('measured.too-early');
+      progress(`not measured, the new state was there before its cause: ${what}`);
+      const why = 'the new state was there before its cause';
       if (budgetMs !== null) this.#history.add({ type: 'unmeasured', from, what, why, budgetMs, round });
       return;
     }
@@ -211,7 +209,7 @@ class Running {
   /** Records why the run ended before its end: either the system is to blame, or there is a trouble. */
   async #explain(error: unknown): Promise<void> {
     if (error instanceof BackendUnavailableError) throw error;
-    const add = (kind: TroubleKind, what: Localized = messageOf(error)): void =>
+    const add = (kind: TroubleKind, what: string = messageOf(error)): void =>
       void this.#troubles.push(trouble(kind, what));
     if (error instanceof LimitExceededError) {
       const { what, limitMs, seen } = error;

@@ -4,6 +4,7 @@ import type { Secrets } from '../kernel/secrets.ts';
 import type { Driver } from '../nemesis/driver.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import type { AnyCluster, Lab } from '../nemesis/lab.ts';
+import type { Translations } from '../reports/translation.ts';
 import type { Dialect, Scenario } from '../scenarios/scenario.ts';
 
 export interface Target extends Dialect {
@@ -11,6 +12,8 @@ export interface Target extends Dialect {
   readonly name?: string;
   /** the columns of the gate's table: promises, or the names of checkers */
   readonly properties: readonly string[];
+  /** of its own claims and scenarios, for the reports */
+  readonly translations?: Translations;
   /** the scenarios that must pass, in their order */
   readonly gate: readonly GateEntry[];
   /** A scenario from the text of a file. @param about `file`: its name in messages. @throws BadFileError */

@@ -3,19 +3,13 @@
  * proof. A run passes when none of these is left.
  */
 import type { CheckResult } from '../checkers/checker.ts';
-import { say } from '../kernel/messages/message.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { Verdict } from '../kernel/verdict.ts';
-import { Phrasebook } from '../reports/phrasebook.ts';
-import { whyUnproven } from '../reports/results.ts';
-import type { GateResults, Results } from '../reports/results.ts';
-import { readCheck } from '../reports/stored.ts';
-import type { Proven } from '../reports/stored.ts';
+import type { GateResults, Proof, Results } from '../reports/results.ts';
 import type { Trouble, TroubleKind } from '../reports/trouble.ts';
 
 export interface Findings {
   readonly checks: readonly CheckResult[];
-  readonly proofs: readonly Proven[];
+  readonly proofs: readonly Proof[];
   readonly troubles: readonly Trouble[];
   readonly leftovers: readonly string[];
   /** faults that were injected, according to the history */
@@ -25,12 +19,12 @@ export interface Findings {
 
 export function verdictOf(findings: Findings): {
   readonly verdict: Verdict;
-  readonly reasons: readonly Localized[];
+  readonly reasons: readonly string[];
 } {
   const { checks, troubles, leftovers, interrupted } = findings;
-  const of = (kind: TroubleKind): readonly Localized[] =>
+  const of = (kind: TroubleKind): readonly string[] =>
     troubles.filter((one) => one.kind === kind).map(({ said }) => said);
-  const left = leftovers.map((what) => say('reason.left-behind', { what }));
+  const left = leftovers.map((what) => `left behind: ${what}`);
   const broken = checks.filter(({ verdict }) => verdict === 'fail').flatMap(reasonsOfCheck);
   if (interrupted) return { verdict: 'interrupted', reasons: [...left, ...broken] };
 
@@ -39,7 +33,7 @@ export function verdictOf(findings: Findings): {
     ...of('inconclusive'),
     ...checks.filter(({ verdict }) => verdict === 'unknown').flatMap(reasonsOfCheck),
     ...unprovenOf(findings),
-    ...(checks.length === 0 ? [say('reason.nothing-checked')] : []),
+    ...(checks.length === 0 ? ['nothing was checked'] : []),
   ];
   const reasons = [...errors, ...broken, ...unproven];
   if (errors.length > 0) return { verdict: 'error', reasons };
@@ -50,46 +44,46 @@ export function verdictOf(findings: Findings): {
 }
 
 /** Why the faults are not proven; empty: they are. */
-function unprovenOf(findings: Pick<Findings, 'faults' | 'proofs'>): readonly Localized[] {
+export function unprovenOf(findings: Pick<Findings, 'faults' | 'proofs'>): readonly string[] {
   return [...findings.proofs.flatMap(unprovenBy), ...missingProofs(findings)];
 }
 
-function reasonsOfCheck({ claim, detail, verdict, violations }: CheckResult): readonly Localized[] {
-  return [
-    say('reason.check', { claim, detail }),
-    ...(verdict === 'fail' ? violations.map(({ what }) => what) : []),
-  ];
+function reasonsOfCheck({
+  claim,
+  detail,
+  verdict,
+  violations,
+}: Results['checks'][number]): readonly string[] {
+  return [`${claim}: ${detail}`, ...(verdict === 'fail' ? violations.map(({ what }) => what) : [])];
 }
 
-function unprovenBy({ what, evidence: { checks } }: Proven): readonly Localized[] {
-  if (checks.length === 0) return [say('reason.no-evidence', { what })];
-  return checks.filter(({ holds }) => !holds).map(({ claim }) => say('reason.check-failed', { what, claim }));
+function unprovenBy({ what, evidence: { checks } }: Proof): readonly string[] {
+  if (checks.length === 0) return [`${what}: no evidence`];
+  return checks.filter(({ holds }) => !holds).map(({ claim }) => `${what}: failed check: ${claim}`);
 }
 
 /** Each fault needs two proofs: that it was in effect, and that it is gone. */
-function missingProofs({ faults, proofs }: Pick<Findings, 'faults' | 'proofs'>): readonly Localized[] {
+function missingProofs({ faults, proofs }: Pick<Findings, 'faults' | 'proofs'>): readonly string[] {
   const needed = 2 * faults;
-  return proofs.length >= needed ? [] : [say('reason.proofs', { faults, needed, count: proofs.length })];
+  return proofs.length >= needed
+    ? []
+    : [`${faults} faults need ${needed} proofs, but there are ${proofs.length}`];
 }
 
 /** How a run counts for a gate. @param breaks the checkers that are known to fail: exactly these must */
 export function comparedWith(breaks: readonly string[], results: Results): ReturnType<typeof verdictOf> {
-  const { verdict, checks, troubles } = results;
-  const book = new Phrasebook(results.messages);
-  const read = (texts: readonly string[]): readonly Localized[] => texts.map((text) => book.read(text));
+  const { verdict, checks, troubles, unproven } = results;
   if (breaks.length === 0 || (verdict !== 'pass' && verdict !== 'fail'))
-    return { verdict, reasons: read(results.reasons) };
-  const reasonsOf = (those: typeof checks): readonly Localized[] =>
-    those.flatMap((check) => reasonsOfCheck(readCheck(check, book)));
+    return { verdict, reasons: results.reasons };
+  const reasonsOf = (those: typeof checks): readonly string[] => those.flatMap(reasonsOfCheck);
   const failed = checks.filter((check) => check.verdict === 'fail');
   const surprises = failed.filter(({ checker }) => !breaks.includes(checker));
   if (surprises.length > 0) return { verdict: 'fail', reasons: reasonsOf(surprises) };
-  const open = [...read(troubles), ...reasonsOf(checks.filter((check) => check.verdict === 'unknown'))];
-  const unproven = whyUnproven(results);
+  const open = [...troubles, ...reasonsOf(checks.filter((check) => check.verdict === 'unknown'))];
   if (unproven !== null) open.push(unproven);
   if (open.length > 0) return { verdict: 'inconclusive', reasons: open };
   const held = breaks.filter((name) => !failed.some(({ checker }) => checker === name));
-  const reasons = held.map((checker) => say('reason.held', { checker }));
+  const reasons = held.map((checker) => `${checker} held, but is known to break`);
   return { verdict: held.length > 0 ? 'fail' : 'pass', reasons };
 }
 

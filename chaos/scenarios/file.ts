@@ -6,7 +6,6 @@
 import { z } from 'zod';
 import type { Claims, Properties } from '../history/properties.ts';
 import { Name, parseText, readText } from '../kernel/files.ts';
-import { sayKnown } from '../kernel/messages/message.ts';
 import { roundsOf, STEPS_MAX } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
@@ -52,7 +51,7 @@ export function readScenarioFile(
     });
   const parsed = parseText(source, fileSchema(dialect, fitting), file);
   const { name, hypothesis, steps, claims, except, seed, ...settings } = parsed;
-  const says = hypothesis ?? sayKnown(`scenario.${name}`) ?? name;
+  const says = hypothesis ?? name;
   return { name, says, claims, except, seed, source, settings, steps: (cast) => plannedOf(steps, cast) };
 }
 

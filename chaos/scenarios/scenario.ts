@@ -3,13 +3,12 @@ import type { z } from 'zod';
 import type { Checker } from '../checkers/checker.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import type { Claims, Properties } from '../history/properties.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import type { Schedule, Step } from '../nemesis/schedule.ts';
 
 export interface Scenario extends Properties {
   readonly name: string;
   /** what it does and what is expected */
-  readonly says: Localized;
+  readonly says: string;
   /** the text of its file; absent: it is written in TypeScript */
   readonly source?: string;
   /** used if the user names none */
@@ -26,7 +25,7 @@ export interface ScheduleOptions {
   /** how long faults are injected; null: as long as the scenario needs */
   readonly durationMs: number | null;
   /** returns null if the cluster supports the fault; used only by scenarios that choose their faults */
-  readonly supports: (spec: FaultSpec) => Localized | null;
+  readonly supports: (spec: FaultSpec) => string | null;
 }
 
 /** The names in a cluster, known before it starts. */

@@ -1,6 +1,5 @@
 /** Defines a scenario by its steps: which fault hits which nodes, and when. The rest is the same for all scenarios. */
 import type { Properties } from '../history/properties.ts';
-import type { Localized } from '../kernel/messages/message.ts';
 import { seeded, shuffled } from '../kernel/seeded.ts';
 import { roundsOf } from '../nemesis/schedule.ts';
 import type { ActionStep, FaultStep, Schedule, Step } from '../nemesis/schedule.ts';
@@ -8,7 +7,7 @@ import type { Scenario, ScheduleOptions } from './scenario.ts';
 
 export interface Scheduled extends Partial<Properties> {
   readonly name: string;
-  readonly says: Localized;
+  readonly says: string;
   /** see `Dialect` */
   readonly settings?: Schedule['settings'];
   /** in any order */

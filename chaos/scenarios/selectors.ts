@@ -1,6 +1,5 @@
 /** How a step of a scenario file names its nodes. */
 import { z } from 'zod';
-import { say } from '../kernel/messages/message.ts';
 import { shuffled } from '../kernel/seeded.ts';
 import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import type { Cast } from './scheduled.ts';
@@ -60,7 +59,7 @@ export function select(who: Who, { layout, nodes: order, random }: Cast): readon
   const nodes = names.flatMap((name) => {
     const found = named(name) ?? byRole.get(name) ?? [];
     if (found.length > 0) return found;
-    throw new ScenarioUnsupportedError(say('scenario.nobody', { nodes: order.length, who: name }));
+    throw new ScenarioUnsupportedError(`${order.length} nodes have no ${name}`);
   });
   const [leader] = ranked;
   return [{ nodes: [...new Set(nodes)], ...(needsLeader && leader !== undefined && { leader }) }];

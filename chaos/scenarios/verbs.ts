@@ -8,7 +8,6 @@ import { FaultSpec } from '../faults/registry.ts';
 import { ports } from '../faults/schema.ts';
 import type { Grudges } from '../faults/schema.ts';
 import { Duration } from '../kernel/files.ts';
-import { say } from '../kernel/messages/message.ts';
 import { ScenarioUnsupportedError } from '../nemesis/lab.ts';
 import type { Dialect } from './scenario.ts';
 import type { Cast, Deed } from './scheduled.ts';
@@ -43,9 +42,7 @@ const SHORT: Readonly<Record<string, Verb>> = {
   halves: shape(halves),
   ring: shape((nodes) => {
     if (nodes.length >= RING_MIN) return majoritiesRing(nodes);
-    throw new ScenarioUnsupportedError(
-      say('scenario.ring-too-small', { least: RING_MIN, nodes: nodes.length }),
-    );
+    throw new ScenarioUnsupportedError(`a ring of majorities needs ${RING_MIN} nodes, not ${nodes.length}`);
   }),
   mesh: shape((nodes) => split(nodes, [])),
   loss: fault({ ports, percent: z.int().min(1).max(99).default(20) }, (nodes, fields) => ({

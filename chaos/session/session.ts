@@ -6,13 +6,11 @@ import type { Commands, Request } from '../api/protocol.ts';
 import type { Mode, Outcome, Step } from '../api/types.ts';
 import { ContainerNode } from '../backends/containers/node.ts';
 import { FaultSpec, namedBy } from '../faults/registry.ts';
-import { english } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import type { Driver } from '../nemesis/driver.ts';
 import type { Lab } from '../nemesis/lab.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { Stepwise } from '../nemesis/stepwise.ts';
-import { whyUnproven } from '../reports/results.ts';
 import type { Run } from '../reports/results.ts';
 import { FILES } from '../runner/run-directory.ts';
 import { run, scheduleOf } from '../runner/run.ts';
@@ -63,7 +61,7 @@ export class Session implements Commands {
   async heal(id: number): Promise<void> {
     const doubts = await this.#during(this.#parts.steps.heal(id));
     if (doubts.length === 0) return;
-    const lines = ['the fault is not proven', ...doubts.map((doubt) => `  ${english(doubt)}`)];
+    const lines = ['the fault is not proven', ...doubts.map((doubt) => `  ${doubt}`)];
     throw new Error(describe(lines, await this.finish()));
   }
 
@@ -200,7 +198,7 @@ export class Session implements Commands {
 
 function outcomeOf({ results, proofs, directory }: Run): Outcome {
   const { verdict, reasons, checks, troubles, cleanUp, seed } = results;
-  const unproven = whyUnproven(results);
+  const unproven = results.unproven;
   return {
     verdict,
     reasons,
@@ -208,9 +206,9 @@ function outcomeOf({ results, proofs, directory }: Run): Outcome {
       ...troubles,
       ...(proofs.length === 0 && troubles.length === 0 ? ['no fault was injected'] : []),
       ...(verdict === 'interrupted' ? ['the run was interrupted'] : []),
-      ...(unproven === null ? [] : [english(unproven)]),
+      ...(unproven === null ? [] : [unproven]),
       ...checks.flatMap(({ checker, violations }) =>
-        checker === 'limits' ? violations.map(({ text }) => text) : [],
+        checker === 'limits' ? violations.map(({ what }) => what) : [],
       ),
       ...cleanUp.leftovers.map((what) => `left behind: ${what}`),
     ],
@@ -218,7 +216,7 @@ function outcomeOf({ results, proofs, directory }: Run): Outcome {
       name: claimOf(check.checker),
       verdict: check.verdict,
       detail: check.detail,
-      counterexamples: check.violations.map(({ text }) => text),
+      counterexamples: check.violations.map(({ what }) => what),
     })),
     seed,
     report: path.join(directory, FILES.report),

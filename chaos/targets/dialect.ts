@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { adapterCheckersOf, OF_BANK, OF_DATA } from '../checkers/adapter/index.ts';
 import { whyNotOnNetworks } from '../faults/networks.ts';
 import { preparationFor } from '../faults/registry.ts';
-import { english } from '../kernel/messages/message.ts';
 import { specsOf } from '../nemesis/schedule.ts';
 import type { Dialect, Layout } from '../scenarios/scenario.ts';
 import { CLAIMS, VariableValues } from './claims.ts';
@@ -42,7 +41,7 @@ export function dialectOf(description: Description): Dialect {
       if (!hasDisk && preparationFor(specs).disks !== undefined)
         return `no service of ${name} names its disk`;
       const [reason] = specs.flatMap((spec) => whyNotOnNetworks(spec, networks) ?? []);
-      return reason === undefined ? null : english(reason);
+      return reason === undefined ? null : reason;
     },
   };
 }

@@ -5,11 +5,11 @@
 import { OF_BANK } from '../checkers/adapter/index.ts';
 import { isService } from '../history/adapter-lines.ts';
 import type { Operation, Readback } from '../history/adapter-lines.ts';
+import { LONGEST_GAP, recoveryFrom } from '../history/measures.ts';
 import { budgetOf } from '../history/properties.ts';
 import type { Claims } from '../history/properties.ts';
 import { errorMessage } from '../kernel/error-message.ts';
 import { FaultError } from '../kernel/fault.ts';
-import { say } from '../kernel/messages/message.ts';
 import { poll } from '../kernel/poll.ts';
 import type { Secrets } from '../kernel/secrets.ts';
 import type { Driver, FaultWatch, Injection } from '../nemesis/driver.ts';
@@ -143,7 +143,7 @@ export class TargetDriver implements Driver {
     this.#endOutage(history.now());
     const budgetMs = budgetOf(this.#options.claims, 'availability');
     const { from = 0, ms = Infinity } = this.#outage ?? {};
-    measured({ what: say('target.gap'), from, ms, budgetMs, round: 0 });
+    measured({ what: LONGEST_GAP, from, ms, budgetMs, round: 0 });
     await this.#clients.stop();
     await this.#readFinals();
   }
@@ -173,7 +173,7 @@ export class TargetDriver implements Driver {
     if (trouble === null) return (this.#recoveredAt = backAt);
     this.#measureRecovery(Infinity);
     throw new LimitExceededError(
-      say('wait.recovery', { id: this.#lastFault.id }),
+      `the recovery from fault ${this.#lastFault.id}`,
       limitMs,
       trouble.slice(0, 500),
     );
@@ -183,7 +183,7 @@ export class TargetDriver implements Driver {
     const { id, healedAt: from } = this.#lastFault;
     const budgetMs = budgetOf(this.#options.claims, 'recovery');
     const ms = Math.max(0, recoveredAt - from);
-    this.#lab.measured({ what: say('target.recovered', { id }), from, ms, budgetMs, round: id });
+    this.#lab.measured({ what: recoveryFrom(id), from, ms, budgetMs, round: id });
   }
 
   /** Reads until all nodes show the same, or the time is over. Only the last round counts. */

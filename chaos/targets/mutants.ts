@@ -3,7 +3,6 @@
  * experiment runs first without a defect, because otherwise a lab that fails everything would score best.
  */
 import type { Fault } from '../kernel/fault.ts';
-import { english } from '../kernel/messages/message.ts';
 import type { Adapter } from './adapter-types.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { PLANTED } from '../runner/replay.ts';
@@ -144,7 +143,5 @@ function brokenAmong(claims: readonly string[], { results }: Pick<Run, 'results'
 
 function unproven({ results, proofs }: Pick<Run, 'results' | 'proofs'>): string | null {
   const missed = proofs.flatMap(({ evidence }) => evidence.checks).find(({ holds }) => !holds);
-  return results.verdict === 'inconclusive' && missed !== undefined
-    ? `not proven: ${english(missed.claim)}`
-    : null;
+  return results.verdict === 'inconclusive' && missed !== undefined ? `not proven: ${missed.claim}` : null;
 }

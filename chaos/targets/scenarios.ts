@@ -1,6 +1,5 @@
 /** The scenarios of a target file. Each makes all claims of its target, unless it names an exception. */
 import { BadFileError } from '../kernel/files.ts';
-import { say } from '../kernel/messages/message.ts';
 import type { GateEntry } from '../runner/target.ts';
 import { drawFaults } from '../scenarios/draw.ts';
 import { propertiesOf, readScenarioFile, scenarioOf } from '../scenarios/file.ts';
@@ -42,5 +41,10 @@ export function readGate(description: Description): readonly GateEntry[] {
 export function randomScenario(description: Description): Scenario {
   const except = { availability: 'random faults may hit more nodes than the system can spare' };
   const properties = propertiesOf([description, description.claims['availability'] ? { except } : {}]);
-  return scheduled({ name: 'random', says: say('scenario.random'), ...properties, steps: drawFaults });
+  return scheduled({
+    name: 'random',
+    says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
+    ...properties,
+    steps: drawFaults,
+  });
 }

@@ -1,7 +1,6 @@
 /** docs/reference/faults.md: the lab's faults, verbs, scenarios and checkers, from the tables that the lab runs on. */
 import { z } from 'zod';
 import { KINDS } from '../../chaos/faults/registry.ts';
-import { english } from '../../chaos/kernel/messages/message.ts';
 import { DIALECT } from '../../chaos/lattice/dialect.ts';
 import { GATE, SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
 import { checkersOf } from '../../chaos/runner/judgement.ts';
@@ -33,9 +32,9 @@ export function faultsPage(): string {
 function faultRows(): readonly string[][] {
   return Array.from(KINDS, ([name, { backends, proof }]) => [
     code(name),
-    'anyProject' in backends.containers ? 'yes' : 'no',
+    typeof backends.containers !== 'string' && 'anyProject' in backends.containers ? 'yes' : 'no',
     ...[backends.containers, backends.processes].map((way) =>
-      'code' in way ? `No: ${english(way)}.` : way.by,
+      typeof way === 'string' ? `No: ${way}.` : way.by,
     ),
     backends.simulated === null ? 'no' : 'yes',
     proof,
@@ -62,7 +61,7 @@ function scenarioRows(): readonly string[][] {
   const gate = new Map(
     GATE.map(({ scenario, quick }) => [scenario.name, quick ? 'yes, also `--quick`' : 'yes']),
   );
-  return Array.from(SCENARIOS, ([name, { says }]) => [code(name), gate.get(name) ?? 'no', english(says)]);
+  return Array.from(SCENARIOS, ([name, { says }]) => [code(name), gate.get(name) ?? 'no', says]);
 }
 
 function checkerRows(): readonly string[][] {
@@ -75,7 +74,7 @@ function checkerRows(): readonly string[][] {
     for (const { name, claim, promises = [], needsRealNodes } of checkers) {
       const when = needed === null ? 'always' : `with the claim ${code(needed)}`;
       const where = needsRealNodes === true ? ', on real nodes' : '';
-      if (!rows.has(name)) rows.set(name, [code(name), when + where, promises.join(', '), english(claim)]);
+      if (!rows.has(name)) rows.set(name, [code(name), when + where, promises.join(', '), claim]);
     }
   }
   return [...rows.values()];

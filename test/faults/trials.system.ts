@@ -10,7 +10,6 @@ import { whyNot } from '../../chaos/faults/cluster.ts';
 import { diagnoseContainers, diagnoseProcesses } from '../../chaos/faults/diagnosis.ts';
 import { trialsFor } from '../../chaos/faults/registry.ts';
 import type { FaultSpec } from '../../chaos/faults/registry.ts';
-import { english } from '../../chaos/kernel/messages/message.ts';
 import { poll } from '../../chaos/kernel/poll.ts';
 import { docker } from '../secondday/docker.ts';
 import { useNextImage } from './next-image.ts';
@@ -30,7 +29,7 @@ describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
     const never = whyNot(spec, backend, { ...FULLY_EQUIPPED, hasImage: () => true });
     return never === null
       ? (diagnoses[backend].find(({ kind }) => kind === spec.kind)?.reason ?? null)
-      : english(never);
+      : never;
   };
   const builder = Lab.compose('docker-compose.yml')
     .use(lattice)

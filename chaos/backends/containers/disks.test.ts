@@ -1,5 +1,4 @@
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { english } from '../../kernel/messages/message.ts';
 import { Disks } from './disks.ts';
 
 it('says what disks need, if the engine refuses the helper', async () => {
@@ -7,5 +6,5 @@ it('says what disks need, if the engine refuses the helper', async () => {
   const engine = { container: { dockerode: { createContainer } } } as unknown as ContainerRuntimeClient;
   const disks = new Disks(engine, 'run');
   expect(await disks.create()).toBeNull();
-  expect(english(disks.lack ?? '')).toMatch(/allows privileged containers.*denied by policy/);
+  expect(disks.lack ?? '').toMatch(/allows privileged containers.*denied by policy/);
 });

@@ -5,15 +5,13 @@
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { errorMessage } from '../../kernel/error-message.ts';
 import { FaultError } from '../../kernel/fault.ts';
-import { say } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
 import { Disk } from '../disk.ts';
 import type { Bash } from '../disk.ts';
 import { labelsOf } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
 const MOUNT_POINT = '/images/disk';
-const UNPREPARED = say('unsupported.no-disks');
+const UNPREPARED = 'the cluster was opened without separate disks for the nodes';
 
 interface User {
   /** of its container */
@@ -24,7 +22,7 @@ interface User {
 /** The disks of one run. */
 export class Disks {
   /** why the run has no disks, or not all that it needs; null: it has */
-  lack: Localized | null = UNPREPARED;
+  lack: string | null = UNPREPARED;
   readonly #engine: ContainerRuntimeClient;
   readonly #runId: string;
   readonly #byVolume = new Map<string, Disk>();
@@ -47,7 +45,8 @@ export class Disks {
       this.#byVolume.set(volume, await this.#make(volume, from));
       return volume;
     } catch (error) {
-      this.lack = say('unsupported.helper', { reason: errorMessage(error).trim() });
+      const reason = errorMessage(error).trim();
+      this.lack = `disk faults need an engine that allows privileged containers and has loop devices (${reason})`;
       return null;
     }
   }

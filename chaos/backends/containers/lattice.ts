@@ -10,7 +10,6 @@ import { NodeStartError } from '../../kernel/cluster.ts';
 import type { ClusterOptions } from '../../kernel/cluster.ts';
 import { FaultError } from '../../kernel/fault.ts';
 import { BadFileError } from '../../kernel/files.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { Serial } from '../../kernel/serial.ts';
 import { allOrFirstError } from '../../kernel/settle.ts';
 import { clockEnvironment } from '../lab-node.ts';
@@ -101,7 +100,8 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
 
   get equipment(): Equipment {
     const { prepare } = this.#options;
-    const clocks = prepare?.clocks === true ? null : say('unsupported.no-clocks');
+    const clocks =
+      prepare?.clocks === true ? null : 'the cluster was opened without separate clocks for the nodes';
     return {
       ...FULLY_EQUIPPED,
       lacks: { clocks, disks: this.disks.lack },

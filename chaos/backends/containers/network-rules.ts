@@ -4,7 +4,6 @@
  * namespace and may change addresses; and the matrix of probes, which must find exactly what all faults together
  * intend.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { FaultError } from '../../kernel/fault.ts';
 import type { Check, Injected } from '../../kernel/fault.ts';
 import { checkMatrix, type Cell } from '../matrix.ts';
@@ -233,7 +232,7 @@ export class NetworkRules {
         );
         await this.#load(enforced, blocks);
         enforced.history.push({
-          claim: say('evidence.rules-again', { node: name, ms: Date.now() - sinceMs }),
+          claim: `${name} restarted meanwhile: rules loaded again after ${Date.now() - sinceMs} ms`,
           holds: true,
         });
       });
@@ -246,7 +245,10 @@ export class NetworkRules {
    */
   async matrix(): Promise<Check | null> {
     let cells: readonly Cell[] = [];
-    const check = await checkMatrix(async () => (cells = await this.#cells()), say('evidence.every-port'));
+    const check = await checkMatrix(
+      async () => (cells = await this.#cells()),
+      'every ordered pair, every port',
+    );
     return cells.length === 0 ? null : check;
   }
 
@@ -366,7 +368,7 @@ export class NetworkRules {
     try {
       await within(node, (sidecar) => sidecar.load(renderRenewal(enforced.table, LEASE_SECONDS)));
     } catch {
-      enforced.history.push({ claim: say('evidence.lease', { node: node.name }), holds: false });
+      enforced.history.push({ claim: `${node.name}: the lease of the rules never expired`, holds: false });
       const block = enforced.rendered.get(node.name);
       if (block !== undefined) await this.#load(enforced, [{ node, block }]).catch(() => undefined);
     }

@@ -1,5 +1,4 @@
 import { existsSync } from 'node:fs';
-import { say } from '../../kernel/messages/message.ts';
 import { randomUUID } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
@@ -23,8 +22,7 @@ const FAKE = fileURLToPath(new URL('../../../test/support/lab/fake-node.ts', imp
 
 /** A probe of a cut link is kept back as well; here it is the nodes' own traffic that counts. */
 const UNPROBED = { probes: false };
-const ofTheLab = ({ claim }: Check): boolean =>
-  typeof claim !== 'string' && claim.code === 'evidence.probes-only';
+const ofTheLab = ({ claim }: Check): boolean => claim.endsWith("(only the lab's probes)");
 
 async function text(url: string): Promise<string> {
   return (await fetch(url)).text();
@@ -129,7 +127,7 @@ describe('the process cluster', () => {
     const { checks } = await cut.evidence(UNPROBED);
     await cut.heal(UNPROBED);
     expect(checks.filter(({ holds }) => !holds)).toEqual([
-      { claim: say('evidence.own-traffic', { count: 0 }), holds: false },
+      { claim: "the fault hit the target's own traffic 0 times", holds: false },
     ]);
   });
 
@@ -171,8 +169,10 @@ describe('the process cluster', () => {
   it('says why it cannot do what it cannot do, and does not pretend', () => {
     const absent: FaultSpec = { kind: 'kill', nodes: ['node9'] };
     expect(cluster.supports(isolated('p2p'))).toBeNull();
-    expect(cluster.supports(absent)).toMatchObject({ code: 'unsupported.no-node' });
-    expect(cluster.supports({ kind: 'dns', nodes: ['node1'] })).toEqual(say('unsupported.dns'));
+    expect(cluster.supports(absent)).toMatch(/^there is no .*; the nodes are /);
+    expect(cluster.supports({ kind: 'dns', nodes: ['node1'] })).toEqual(
+      'nodes on loopback use addresses, not names',
+    );
     expect(() => cluster.fault(absent)).toThrow(FaultUnsupportedError);
   });
 

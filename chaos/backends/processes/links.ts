@@ -2,7 +2,6 @@
  * All links of a process cluster, and the conditions that faults impose on them. The matrix dials through every
  * proxy as a node would, and must find exactly what all faults together intend.
  */
-import { say } from '../../kernel/messages/message.ts';
 import net from 'node:net';
 import type { Check } from '../../kernel/fault.ts';
 import type { Condition, TcpProxy } from './proxy.ts';
@@ -93,7 +92,7 @@ export class Links {
           return { isAsWanted: reach === wanted, found };
         }),
       );
-    }, say('evidence.every-lung'));
+    }, 'every ordered pair, every lung');
   }
 
   /** Dials through these links, so that a fault on a silent link has something to drop. The outcome does not matter. */

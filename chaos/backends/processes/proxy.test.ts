@@ -1,5 +1,4 @@
 import net from 'node:net';
-import { say } from '../../kernel/messages/message.ts';
 import { once } from 'node:events';
 import { poll } from '../../kernel/poll.ts';
 import { TcpProxy } from './proxy.ts';
@@ -209,7 +208,7 @@ describe('a partition of links', () => {
     await cut.inject(UNPROBED);
     line.proxy.impose({ reset: true });
     const { checks } = await cut.evidence(UNPROBED);
-    expect(checks[0]).toEqual({ claim: say('evidence.links', { count: 1 }), holds: false });
+    expect(checks[0]).toEqual({ claim: '1 links are affected, and no others', holds: false });
   });
 
   it('is proven by what it kept back of others', async () => {
@@ -231,7 +230,7 @@ describe('a partition of links', () => {
     await cut.inject(UNPROBED);
     const { checks } = await cut.evidence(UNPROBED);
     expect(checks[1]).toEqual({
-      claim: expect.objectContaining({ code: 'evidence.probes-only' }),
+      claim: expect.stringContaining("(only the lab's probes)"),
       holds: false,
     });
   });

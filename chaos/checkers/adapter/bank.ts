@@ -5,7 +5,6 @@
  */
 import { judged, sometimes, unknown } from '../checker.ts';
 import type { Finding, Violation } from '../checker.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { COMMON_ACCOUNT } from '../../history/adapter-lines.ts';
 import type { Operation } from '../../history/adapter-lines.ts';
 import type { Observed } from './observed.ts';
@@ -23,7 +22,7 @@ export function conservation(observed: Observed): Finding {
   const operations = bankOf(observed);
   const violations = operations.flatMap(({ balances, node, invokedAt: at }) => {
     const sum = sumOf(balances);
-    return sum === 0 ? [] : { what: say('target.unbalanced', { node, sum }), at, node };
+    return sum === 0 ? [] : { what: `the balances that ${node} showed add up to ${sum}, not to 0`, at, node };
   });
   return ifEnough(operations, violations);
 }
@@ -32,10 +31,10 @@ export function linearizableBank(observed: Observed): Finding {
   const operations = bankOf(observed);
   const decision = decideBank(operations);
   if (decision.is === 'undecided')
-    return unknown(say('target.undecided', { key: COMMON_ACCOUNT, states: decision.states }));
+    return unknown(`${COMMON_ACCOUNT}: no decision after ${decision.states} states`);
   if (decision.is !== 'impossible') return ifEnough(operations, []);
   const { f, node, invokedAt: at } = decision.stuck;
-  const what = say('target.no-bank-order', { f, node, held: decision.value ?? '' });
+  const what = `no order fits the ${f} on ${node}; the longest order ends with the balances ${decision.value ?? ''}`;
   return ifEnough(operations, [{ what, at, node }]);
 }
 
@@ -79,8 +78,8 @@ function sumOf(balances: Operation['balances'] = {}): number {
 function ifEnough(operations: readonly Operation[], violations: readonly Violation[]): Finding {
   const count = operations.filter(({ balances = {} }) => Object.values(balances).some(Boolean)).length;
   return sometimes(
-    judged(violations, say('target.reads', { count })),
-    [count >= READS_MIN, say('target.few-reads', { count })],
-    [overlap(operations), say('target.no-overlap')],
+    judged(violations, `${count} reads with a value`),
+    [count >= READS_MIN, `only ${count} reads with a value`],
+    [overlap(operations), 'no write overlapped another operation'],
   );
 }

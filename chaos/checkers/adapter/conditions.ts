@@ -1,6 +1,5 @@
 /** What must have happened in a history for several checkers to pass. */
 import type { Condition } from '../checker.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { isRead } from '../../history/adapter-lines.ts';
 import type { Operation } from '../../history/adapter-lines.ts';
 import type { Observed } from './observed.ts';
@@ -30,6 +29,6 @@ export function succeededLate(observed: Observed, kinds?: readonly Operation['f'
     .filter(([f]) => kinds?.includes(f) ?? true)
     .map(([f, all]) => [
       all.some(({ outcome, invokedAt }) => outcome === 'ok' && invokedAt >= healedAt),
-      say('target.no-late', { f }),
+      `no ${f} succeeded after the last fault`,
     ]);
 }

@@ -1,7 +1,6 @@
 /** Judges what the nodes show in the end, when all faults are gone and the clients have stopped. */
 import { judged, sometimes } from '../checker.ts';
 import type { Finding } from '../checker.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { isOnRegister, isWrite } from '../../history/adapter-lines.ts';
 import type { Operation, Readback } from '../../history/adapter-lines.ts';
 import type { Observed } from './observed.ts';
@@ -20,14 +19,17 @@ export function noLostWrites(observed: Observed): Finding {
     ...fates
       .filter(({ missingOn }) => nodes > 0 && missingOn.length === nodes)
       .map(({ write: { f, key, node, endedAt } }) => ({
-        what: say(f === 'add' ? 'target.lost' : 'target.lost-update', { key, node }),
+        what:
+          f === 'add'
+            ? `${node} acknowledged ${key}, but no node has it`
+            : `${node} acknowledged an update of ${key}, but no node has the new value`,
         at: endedAt,
         node,
       })),
     ...registers
       .filter(({ isLost }) => isLost)
       .map(({ write: { key, value, node, endedAt } }) => ({
-        what: say('target.lost-value', { key, value: value ?? '', node }),
+        what: `${node} acknowledged ${value ?? ''} for ${key}, but no node has it or a value that may be newer`,
         at: endedAt,
         node,
       })),
@@ -35,7 +37,7 @@ export function noLostWrites(observed: Observed): Finding {
   const kept = fatesOf(observed, ['fail'])
     .fates.filter(({ shownOn }) => shownOn > 0)
     .map(({ write: { key, node, endedAt: at } }) => ({
-      what: say('target.refused', { key, node }),
+      what: `${node} refused to write ${key}, but the value is there`,
       at,
       node,
     }));
@@ -43,13 +45,16 @@ export function noLostWrites(observed: Observed): Finding {
   const healedAt = observed.healedAt ?? Infinity;
   const count = fates.length;
   return sometimes(
-    judged([...lost, ...kept], say('target.written', { count, nodes }), {
+    judged([...lost, ...kept], `${count} acknowledged keys, read from ${nodes} nodes`, {
       acknowledged: count,
       lost: lost.length,
     }),
-    [unseen === 0, say('target.unread', { count: unseen })],
-    [count >= WRITES_MIN, say('target.few-writes', { count })],
-    [fates.some(({ write }) => write.f === 'update' && write.endedAt < healedAt), say('target.no-update')],
+    [unseen === 0, `${unseen} keys could not be read in the end`],
+    [count >= WRITES_MIN, `only ${count} acknowledged keys were read in the end`],
+    [
+      fates.some(({ write }) => write.f === 'update' && write.endedAt < healedAt),
+      'no update was acknowledged before the last fault ended',
+    ],
   );
 }
 
@@ -88,24 +93,27 @@ export function convergence(observed: Observed): Finding {
       finals.find(({ node }) => node === name)?.wrong?.[key];
     const [node] = missingOn;
     if (node === undefined) return [];
-    if (shownOn > 0) return { what: say('target.apart', { key, node }), at, node };
+    if (shownOn > 0) return { what: `${key} is missing on ${node}, but others have it`, at, node };
     const other = missingOn.find((name) => wrongOn(name) !== wrongOn(node));
-    return other === undefined ? [] : { what: say('target.unlike', { key, node, other }), at, node };
+    return other === undefined ? [] : { what: `${key} differs between ${node} and ${other}`, at, node };
   });
   const [first, ...others] = finals.filter(({ registers }) => registers !== null);
   const unlike = others.flatMap(({ node, at, registers }) =>
     Object.entries(registers ?? {})
       .filter(([key, value]) => value !== first?.registers?.[key])
-      .map(([key]) => ({ what: say('target.unlike', { key, node, other: first?.node ?? '' }), at, node })),
+      .map(([key]) => ({ what: `${key} differs between ${node} and ${first?.node ?? ''}`, at, node })),
   );
   const violations = [...apart, ...unlike];
   const unread =
     fates.filter(({ shownOn, missingOn }) => shownOn + missingOn.length < nodes).length +
     finals.filter(({ registers }) => registers === null).length;
   return sometimes(
-    judged(violations, say('target.written', { count, nodes })),
-    [unread === 0, say('target.unread', { count: unread })],
-    [nodes > 0 && count >= WRITES_MIN, say('target.few-writes', { count: nodes === 0 ? 0 : count })],
+    judged(violations, `${count} acknowledged keys, read from ${nodes} nodes`),
+    [unread === 0, `${unread} keys could not be read in the end`],
+    [
+      nodes > 0 && count >= WRITES_MIN,
+      `only ${nodes === 0 ? 0 : count} acknowledged keys were read in the end`,
+    ],
   );
 }
 

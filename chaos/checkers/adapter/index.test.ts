@@ -1,4 +1,3 @@
-import { english, say } from '../../kernel/messages/message.ts';
 import { checked } from '../../../test/support/lab/adapter-history.ts';
 import type { Operation, Readback } from '../../history/adapter-lines.ts';
 import type { HistoryLine } from '../../history/line.ts';
@@ -39,7 +38,10 @@ function healed(at: number): Line {
 }
 
 function measured(what: 'gap' | 'recovery', ms: number | null): Line {
-  const said = what === 'gap' ? say('target.gap') : say('target.recovered', { id: 0 });
+  const said =
+    what === 'gap'
+      ? 'longest time without a successful write or probe'
+      : 'fault 0 healed → all nodes are ready and serve as before';
   return { type: 'measured', at: 2_000, from: 1_000, what: said, ms, budgetMs: null, round: 0 };
 }
 
@@ -254,5 +256,5 @@ describe('a run is inconclusive', () => {
 it('says how stale a read was', () => {
   const checks = checked(ALL, honest({ more: [operation('read', 'r', 'v3', 460, { node: 'b' })] }));
   const [violation] = checks.find(({ checker }) => checker === 'no-stale-reads')?.violations ?? [];
-  expect(english(violation?.what ?? '')).toBe('r: b showed v3, although v4 was acknowledged 30 ms before');
+  expect(violation?.what ?? '').toBe('r: b showed v3, although v4 was acknowledged 30 ms before');
 });

@@ -2,8 +2,6 @@
 import type { Operation } from '../../history/adapter-lines.ts';
 import { budgetOf } from '../../history/properties.ts';
 import type { Claims } from '../../history/properties.ts';
-import { say } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
 import { sometimes } from '../checker.ts';
 import type { Checker, Finding } from '../checker.ts';
 import { conservation, linearizableBank } from './bank.ts';
@@ -16,17 +14,33 @@ import { availability, recovery } from './times.ts';
 
 /** These need an adapter with `transfer` and `balances`. */
 export const OF_BANK: readonly Checker[] = [
-  ofReads('conservation', say('claim.conservation'), conservation, ['balances', 'transfer']),
-  ofReads('linearizable-bank', say('claim.linearizable-bank'), linearizableBank, ['balances', 'transfer']),
+  ofReads('conservation', 'the accounts add up to the same sum in every read on every node', conservation, [
+    'balances',
+    'transfer',
+  ]),
+  ofReads('linearizable-bank', 'transfers and reads of all balances are linearizable', linearizableBank, [
+    'balances',
+    'transfer',
+  ]),
 ];
 
 /** These need an adapter. */
 export const OF_DATA: readonly Checker[] = [
-  { name: 'no-lost-writes', claim: say('claim.lost-writes'), begin: observing(noLostWrites) },
-  ofReads('no-stale-reads', say('claim.no-stale-reads'), noStaleReads, ['read', 'write']),
-  ofReads('monotonic-reads', say('claim.monotonic-reads'), monotonicReads, ['read', 'write']),
-  ofReads('linearizable', say('claim.linearizable'), linearizable, ['read', 'write', 'cas']),
-  { name: 'convergence', claim: say('claim.same-data'), begin: observing(convergence) },
+  { name: 'no-lost-writes', claim: 'no acknowledged write is lost', begin: observing(noLostWrites) },
+  ofReads('no-stale-reads', 'no read misses a write that was acknowledged before it', noStaleReads, [
+    'read',
+    'write',
+  ]),
+  ofReads('monotonic-reads', 'no node shows an older value after a newer one', monotonicReads, [
+    'read',
+    'write',
+  ]),
+  ofReads('linearizable', 'reads and writes of each key are linearizable', linearizable, [
+    'read',
+    'write',
+    'cas',
+  ]),
+  { name: 'convergence', claim: 'all nodes end with the same data', begin: observing(convergence) },
   ...OF_BANK,
 ];
 
@@ -43,7 +57,7 @@ export function adapterCheckersOf(claims: Claims): readonly Checker[] {
 /** @param kinds each must succeed after the last fault */
 function ofReads(
   name: string,
-  claim: Localized,
+  claim: string,
   check: (observed: Observed) => Finding,
   kinds: readonly Operation['f'][],
 ): Checker {

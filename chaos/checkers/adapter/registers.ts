@@ -4,8 +4,6 @@
  */
 import { judged, sometimes, unknown } from '../checker.ts';
 import type { Condition, Finding, Violation } from '../checker.ts';
-import { say } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
 import { isOnRegister } from '../../history/adapter-lines.ts';
 import type { Operation } from '../../history/adapter-lines.ts';
 import type { Observed } from './observed.ts';
@@ -23,19 +21,25 @@ export function linearizable(observed: Observed): Finding {
     const { f, value, node, isMismatch } = decision.stuck;
     const held = shown(decision.value);
     if (isMismatch === true)
-      return violation(say('target.false-mismatch', { key, node, held }), decision.stuck);
-    return violation(say('target.no-order', { key, f, value: shown(value), node, held }), decision.stuck);
+      return violation(
+        `${key}: ${node} refused a cas as a mismatch, but the key had the expected ${held}`,
+        decision.stuck,
+      );
+    return violation(
+      `${key}: no order fits the ${f} of ${shown(value)} on ${node}; the longest order ends with ${held}`,
+      decision.stuck,
+    );
   });
   const open = decisions.find(({ decision }) => decision.is === 'undecided');
   if (violations.length === 0 && open !== undefined)
-    return unknown(say('target.undecided', { key: open.key, states: open.decision.states }));
+    return unknown(`${open.key}: no decision after ${open.decision.states} states`);
   const count = registers.reduce((sum, { all }) => sum + all.length, 0);
   const hasSwaps = registers.some(({ writes }) => writes.some(({ f }) => f === 'cas'));
   return sometimes(
-    judged(violations, say('target.ordered', { count, keys: registers.length })),
+    judged(violations, `${count} operations on ${registers.length} keys`),
     enoughReads(registers),
-    [registers.some(({ all }) => overlap(all)), say('target.no-overlap')],
-    [!hasSwaps || registers.some(hasRightRefusal), say('target.no-refused-swap')],
+    [registers.some(({ all }) => overlap(all)), 'no write overlapped another operation'],
+    [!hasSwaps || registers.some(hasRightRefusal), 'no cas of an old value was refused'],
   );
 }
 
@@ -56,24 +60,21 @@ export function noStaleReads(observed: Observed): Finding {
   const violations = registers.flatMap(({ key, reads, writes, writeOf }) => {
     const acknowledged = writes.filter(({ outcome }) => outcome === 'ok');
     return reads.flatMap((read) => {
-      const facts = { key, node: read.node, value: shown(read.value) };
+      const showed = `${key}: ${read.node} showed ${shown(read.value)}`;
       const source = read.value === null ? null : writeOf.get(read.value);
       if (
         source === undefined ||
         source?.outcome === 'fail' ||
         (source?.invokedAt ?? -Infinity) > read.endedAt
       )
-        return violation(say('target.dirty', facts), read);
+        return violation(`${showed}, which nobody had written, or which was refused`, read);
       const newer = acknowledged.find((write) => write.endedAt < read.invokedAt && isBefore(source, write));
       if (newer === undefined) return [];
       const ms = Math.round(read.invokedAt - newer.endedAt);
-      return violation(say('target.stale', { ...facts, newer: shown(newer.value), ms }), read);
+      return violation(`${showed}, although ${shown(newer.value)} was acknowledged ${ms} ms before`, read);
     });
   });
-  return sometimes(
-    judged(violations, say('target.reads', { count: readsOf(registers) })),
-    enoughReads(registers),
-  );
+  return sometimes(judged(violations, `${readsOf(registers)} reads with a value`), enoughReads(registers));
 }
 
 /** One node's client never reads an older write after a newer one. A read that cannot be judged prevents a pass. */
@@ -88,10 +89,7 @@ export function monotonicReads(observed: Observed): Finding {
     .filter(({ isCertain }) => isCertain)
     .map(({ what, read }) => violation(what, read));
   if (violations.length === 0 && steps[0] !== undefined) return unknown(steps[0].what);
-  return sometimes(
-    judged(violations, say('target.reads', { count: readsOf(registers) })),
-    enoughReads(registers),
-  );
+  return sometimes(judged(violations, `${readsOf(registers)} reads with a value`), enoughReads(registers));
 }
 
 /**
@@ -104,7 +102,7 @@ export function monotonicReads(observed: Observed): Finding {
 function* stepsBack(
   reads: readonly Operation[],
   { key, writes, writeOf }: Register,
-): Generator<{ readonly read: Operation; readonly what: Localized; readonly isCertain: boolean }> {
+): Generator<{ readonly read: Operation; readonly what: string; readonly isCertain: boolean }> {
   const writesOf = Map.groupBy(writes, ({ value }) => value);
   const sourceOf = ({ value }: Operation): Operation | undefined =>
     writesOf.get(value)?.length === 1 ? writeOf.get(value) : undefined;
@@ -123,12 +121,12 @@ function* stepsBack(
   const unended = reads.toSorted((a, b) => b.endedAt - a.endedAt);
   for (const read of reads) {
     while ((unended.at(-1)?.endedAt ?? Infinity) < read.invokedAt) remember(unended.pop() as Operation);
-    const facts = { key, node: read.node, value: shown(read.value) };
-    const after = ({ value }: Operation): Localized =>
-      say('target.backwards', { ...facts, newer: shown(value) });
+    const showed = `${key}: ${read.node} showed ${shown(read.value)}`;
+    const after = ({ value }: Operation): string => `${showed} after the newer ${shown(value)}`;
     const source = read.value === null ? null : sourceOf(read);
     const other = last?.value === read.value ? lastOfOtherValue : last;
-    if (source === undefined) yield { read, what: say('target.untraced', facts), isCertain: false };
+    if (source === undefined)
+      yield { read, what: `${showed}, which cannot be traced to one write`, isCertain: false };
     else if (newest !== undefined && isBefore(source, newest))
       yield { read, what: after(newest), isCertain: true };
     else if (other !== undefined && other.invokedAt > (firstShownAt.get(read.value) ?? Infinity)) {
@@ -137,7 +135,11 @@ function* stepsBack(
         .get(read.value)
         ?.some(({ outcome, endedAt }) => outcome === 'info' || endedAt >= other.invokedAt);
       yield mayBeRetried === true
-        ? { read, what: say('target.retried', facts), isCertain: false }
+        ? {
+            read,
+            what: `${key}: ${read.node} returned to ${shown(read.value)}, whose write may have been sent twice`,
+            isCertain: false,
+          }
         : { read, what: after(other), isCertain: true };
     }
   }
@@ -189,10 +191,10 @@ function readsOf(registers: readonly Register[]): number {
 
 function enoughReads(registers: readonly Register[]): Condition {
   const count = readsOf(registers);
-  return [count >= READS_MIN, say('target.few-reads', { count })];
+  return [count >= READS_MIN, `only ${count} reads with a value`];
 }
 
-function violation(what: Localized, { invokedAt, node }: Operation): Violation {
+function violation(what: string, { invokedAt, node }: Operation): Violation {
   return { what, at: invokedAt, node };
 }
 

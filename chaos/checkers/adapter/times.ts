@@ -1,5 +1,5 @@
 /** Judges how long a target did not serve, and how long it took to recover. Its own budgets apply exactly. */
-import { say } from '../../kernel/messages/message.ts';
+import { LONGEST_GAP, recoveryFrom, seriesOf } from '../../history/measures.ts';
 import { judged, sometimes } from '../checker.ts';
 import type { Checker, Finding } from '../checker.ts';
 import { succeededLate } from './conditions.ts';
@@ -7,29 +7,31 @@ import { observing } from './observed.ts';
 import type { Observed } from './observed.ts';
 
 export function availability(budgetMs: number): Checker {
-  const begin = observing((observed) => withinBudget(observed, 'target.gap', budgetMs));
-  return { name: 'availability', claim: say('claim.serves'), begin };
+  const begin = observing((observed) => withinBudget(observed, LONGEST_GAP, budgetMs));
+  return { name: 'availability', claim: 'no outage is longer than its budget', begin };
 }
 
 /** After each fault, all nodes serve as before. @param budgetMs null: within the driver's limit */
 export function recovery(budgetMs: number | null): Checker {
   const begin = observing((observed) => {
-    const finding = withinBudget(observed, 'target.recovered', budgetMs ?? Infinity);
+    const finding = withinBudget(observed, recoveryFrom(0), budgetMs ?? Infinity);
     const has4xx = observed.operations.some(({ f, value }) => f === 'probe' && value === '4xx');
-    const detail = has4xx ? say('target.4xx', { detail: finding.detail }) : finding.detail;
+    const detail = has4xx
+      ? `${finding.detail}; warning: the steady probe got 4xx even before the faults; ask for a page that works`
+      : finding.detail;
     return sometimes({ ...finding, detail }, ...succeededLate(observed));
   });
-  return { name: 'recovery', claim: say('claim.recovers'), begin };
+  return { name: 'recovery', claim: 'after each fault, all nodes serve as before in time', begin };
 }
 
-function withinBudget({ measured }: Observed, code: string, budgetMs: number): Finding {
-  const times = measured.filter(({ what }) => typeof what !== 'string' && what.code === code);
+function withinBudget({ measured }: Observed, name: string, budgetMs: number): Finding {
+  const times = measured.filter(({ what }) => seriesOf(what) === seriesOf(name));
   const violations = times.flatMap(({ what, from: at, ms }) => {
-    if (ms === null) return { what: say('target.never', { what }), at, node: null };
+    if (ms === null) return { what: `${what}: never`, at, node: null };
     return ms > budgetMs
-      ? { what: say('budgets.over', { what, ms: Math.round(ms), budgetMs }), at, node: null }
+      ? { what: `${what}: ${Math.round(ms)} ms, budget ${budgetMs} ms`, at, node: null }
       : [];
   });
-  const detail = say('target.in-time', { met: times.length - violations.length, all: times.length });
-  return sometimes(judged(violations, detail), [times.length > 0, say('target.unmeasured')]);
+  const detail = `${times.length - violations.length} of ${times.length} in time`;
+  return sometimes(judged(violations, detail), [times.length > 0, 'nothing was measured']);
 }

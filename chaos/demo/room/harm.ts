@@ -3,7 +3,6 @@
  * so that two faults never change one link at the same time. The faults themselves are the lab's (chaos/faults).
  */
 import { errorMessage } from '../../kernel/error-message.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { CutLung, FaultDeed, FaultView, RoomEvent } from '../../../dashboard/room/model.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
@@ -148,7 +147,7 @@ export class Harm {
     this.#refuseNonsense(deed);
     const spec = specOf(deed, this.#cluster);
     const reason = this.#cluster.supports(spec);
-    if (reason !== null) throw new RoomRefusal(reason);
+    if (reason !== null) throw new RoomRefusal(reason, `Esta falha não é possível aqui (${reason}).`);
     const fault = this.#cluster.fault(spec);
     const id = this.#lastId + 1;
     const held = await hold(fault, (evidence) => this.#provenAtEnd(id, evidence), { probes: false });
@@ -180,7 +179,8 @@ export class Harm {
 
   #inForce(id: number): ActiveFault {
     const active = this.#active.get(id);
-    if (active === undefined) throw new RoomRefusal(say('room.no-fault', { id }));
+    if (active === undefined)
+      throw new RoomRefusal(`Fault ${id} is not in force.`, `A falha ${id} não está em vigor.`);
     return active;
   }
 
@@ -189,19 +189,25 @@ export class Harm {
       case 'kill':
       case 'freeze': {
         const { state } = this.#node(deed.node);
-        if (state === 'frozen') throw new RoomRefusal(say('room.frozen', { node: deed.node }));
-        if (state !== 'running') throw new RoomRefusal(say('room.not-running', { node: deed.node }));
+        if (state === 'frozen')
+          throw new RoomRefusal(
+            `${deed.node} is frozen. Heal or restart it first.`,
+            `${deed.node} está congelado. Desfaça a falha ou reinicie o nó primeiro.`,
+          );
+        if (state !== 'running')
+          throw new RoomRefusal(`${deed.node} does not run.`, `${deed.node} não está em execução.`);
         return;
       }
       case 'cut':
         for (const name of deed.nodes) this.#node(name);
         if (this.active.some((fault) => JSON.stringify(fault.deed) === JSON.stringify(deed)))
-          throw new RoomRefusal(say('room.same-cut'));
+          throw new RoomRefusal('This cut is in force.', 'Este corte já está em vigor.');
         return;
       case 'partition': {
         const names = deed.groups.flat();
         for (const name of names) this.#node(name);
-        if (new Set(names).size !== names.length) throw new RoomRefusal(say('room.both-sides'));
+        if (new Set(names).size !== names.length)
+          throw new RoomRefusal('A node is on both sides.', 'Um nó está nos dois lados.');
         return;
       }
     }
@@ -209,7 +215,7 @@ export class Harm {
 
   #node(name: string): ClusterNode {
     const node = this.#cluster.nodes.find((one) => one.name === name);
-    if (node === undefined) throw new RoomRefusal(say('room.no-node', { node: name }));
+    if (node === undefined) throw new RoomRefusal(`There is no node ${name}.`, `Não existe o nó ${name}.`);
     return node;
   }
 

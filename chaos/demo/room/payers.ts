@@ -3,7 +3,6 @@
  * pending id until it has an outcome. All answers and reports go into the tally.
  */
 import type { Attempt, Layout, RoomEvent, SiteView, SpendTwice } from '../../../dashboard/room/model.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { Answer, Ledger, LedgerProcess, Transfer } from '../../lattice/ledger/sites.ts';
 import { answerTimeoutMs, beatsPerRound, paymentsPerRound } from '../pace.ts';
 import { pause } from '../patience.ts';
@@ -78,7 +77,11 @@ export class Payers {
 
   /** Sends the cheat's whole balance to two payees, at the first and the last site. Events show the outcomes. */
   spendTwice(): void {
-    if (this.#isCheating) throw new RoomRefusal(say('room.still-spending'));
+    if (this.#isCheating)
+      throw new RoomRefusal(
+        'A payment of the last try is still pending.',
+        'Um pagamento da última tentativa ainda está pendente.',
+      );
     this.#cheat(async () => {
       this.#modules.apply({ type: 'twice', at: Date.now(), twice: null });
       await this.#attempt(await this.#fundCheat());

@@ -3,7 +3,6 @@
  * commands. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
 import { errorMessage } from '../../kernel/error-message.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import type { Command } from '../../../dashboard/room/commands.ts';
 import type { ConflictView, Layout, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
@@ -176,7 +175,7 @@ export class Room {
 
   async #write(name: string, key: string, value: string): Promise<void> {
     const node = this.#running().find((one) => one.name === name);
-    if (node === undefined) throw new RoomRefusal(say('room.not-running', { node: name }));
+    if (node === undefined) throw new RoomRefusal(`${name} does not run.`, `${name} não está em execução.`);
     const { outcome } = await this.#patientClients.to(node).put(key, value);
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'written', node: name, key, outcome } });
   }
@@ -185,10 +184,14 @@ export class Room {
   async #conflict(): Promise<void> {
     const [first, ...others] = this.#running();
     const last = others.at(-1);
-    if (first === undefined || last === undefined) throw new RoomRefusal(say('room.two-nodes'));
+    if (first === undefined || last === undefined)
+      throw new RoomRefusal('Two running nodes are needed.', 'São necessários dois nós em execução.');
     // Each try would make a conflict that no node shows before the heal.
     if (!this.#harm.leavesPath(first.name, last.name))
-      throw new RoomRefusal(say('room.apart', { first: first.name, last: last.name }));
+      throw new RoomRefusal(
+        `${first.name} and ${last.name} cannot reach each other. Heal the network first.`,
+        `${first.name} e ${last.name} não conseguem se comunicar. Desfaça as falhas de rede primeiro.`,
+      );
     for (let tries = 0; tries < CONFLICT_TRIES; tries += 1) {
       this.#conflicts += 1;
       const key = `notice/${this.#conflicts}`;
@@ -197,10 +200,17 @@ export class Room {
       );
       if (writes.some(({ outcome }) => outcome !== 'ok')) continue;
       const race = await poll(() => this.#raceOf(key, [first, last]), SPREADING);
-      if (race === null) throw new RoomRefusal(say('room.no-spread', { first: first.name, last: last.name }));
+      if (race === null)
+        throw new RoomRefusal(
+          `The writes did not get from ${first.name} to ${last.name} in time; try again.`,
+          `As escritas não chegaram de ${first.name} a ${last.name} a tempo; tente de novo.`,
+        );
       if (race === 'conflict') return this.#showConflict(key, null);
     }
-    throw new RoomRefusal(say('room.no-race'));
+    throw new RoomRefusal(
+      'The writes came one after the other each time; try again.',
+      'As escritas chegaram sempre uma depois da outra; tente de novo.',
+    );
   }
 
   /** @returns null while each writer knows only its own write */
@@ -216,9 +226,13 @@ export class Room {
     const running = this.#running();
     const node = running.find(({ name }) => conflict?.agreeing.includes(name)) ?? running[0];
     if (conflict === null || conflict.settled || node === undefined)
-      throw new RoomRefusal(say('room.no-conflict'));
+      throw new RoomRefusal('There is no conflict to settle.', 'Não há conflito a resolver.');
     const { outcome } = await this.#patientClients.to(node).put(conflict.key, `settled on ${node.name}`);
-    if (outcome !== 'ok') throw new RoomRefusal(say('room.unacknowledged', { node: node.name }));
+    if (outcome !== 'ok')
+      throw new RoomRefusal(
+        `${node.name} did not acknowledge the write.`,
+        `${node.name} não confirmou a escrita.`,
+      );
     await this.#showConflict(conflict.key, node.name);
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'settled', key: conflict.key } });
   }
@@ -269,7 +283,8 @@ export class Room {
   }
 
   async #startTour(): Promise<void> {
-    if (this.#tour !== null) throw new RoomRefusal(say('room.touring'));
+    if (this.#tour !== null)
+      throw new RoomRefusal('The tour is under way.', 'O roteiro já está em andamento.');
     const stop = new AbortController();
     const modules = {
       cluster: this.#cluster,

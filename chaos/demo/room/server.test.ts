@@ -2,7 +2,6 @@ import http from 'node:http';
 import type { Command } from '../../../dashboard/room/commands.ts';
 import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
 import { emptyRoom } from '../../../dashboard/room/reduce.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { Feed } from './feed.ts';
 import { listenOn, roomApp, RoomRefusal } from './server.ts';
 import type { RoomServer } from './server.ts';
@@ -21,8 +20,9 @@ describe('the control room over HTTP', () => {
   beforeAll(async () => {
     const desk = {
       execute: async (command: Command) => {
-        if (command.do === 'stop-tour') throw new RoomRefusal('no tour');
-        if (command.do === 'conflict') throw new RoomRefusal(say('room.two-nodes'));
+        if (command.do === 'stop-tour') throw new RoomRefusal('no tour', 'sem roteiro');
+        if (command.do === 'conflict')
+          throw new RoomRefusal('Two running nodes are needed.', 'São necessários dois nós em execução.');
         if (command.do === 'settle') throw new Error('the lab is on fire');
         done.push(command);
       },

@@ -7,8 +7,6 @@ import { once } from 'node:events';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
 import { errorMessage } from '../../kernel/error-message.ts';
-import { english, inWords } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
 import { Command } from '../../../dashboard/room/commands.ts';
 import type { PageFiles } from '../../../dashboard/build.ts';
 import type { Feed } from './feed.ts';
@@ -25,11 +23,11 @@ export interface RoomDesk {
 /** The command is valid but not possible now: for example, the fault is over, or the node is already down. */
 export class RoomRefusal extends Error {
   readonly code = 'room_refusal';
-  readonly reason: Localized;
+  readonly portuguese: string;
 
-  constructor(reason: Localized) {
-    super(english(reason));
-    this.reason = reason;
+  constructor(english: string, portuguese: string) {
+    super(english);
+    this.portuguese = portuguese;
   }
 }
 
@@ -87,8 +85,8 @@ export function roomApp(
       response.json({ success: true });
     } catch (error) {
       if (!(error instanceof RoomRefusal)) throw error;
-      const language = request.acceptsLanguages('en', 'pt') === 'pt' ? 'pt' : 'en';
-      problem(response, 409, 'Not now', inWords(error.reason, language));
+      const isPortuguese = request.acceptsLanguages('en', 'pt') === 'pt';
+      problem(response, 409, 'Not now', isPortuguese ? error.portuguese : error.message);
     }
   });
 

@@ -10,10 +10,10 @@ const NODES = [
 ];
 
 it.each([
-  [['a', 'b'], undefined],
-  [['c'], undefined],
-  [['a', 'c'], 'unsupported.shared-disk'],
-  [['c', 'd'], 'unsupported.no-disk'],
-])('a fault of the disks of %j is refused with %s', (names, code) => {
-  expect(whyNotOnDisks(names, NODES)?.code).toBe(code);
+  [['a', 'b'], null],
+  [['c'], null],
+  [['a', 'c'], expect.stringContaining('share one disk')],
+  [['c', 'd'], 'd has no disk; name one in the target'],
+])('a fault of the disks of %j is refused with %s', (names, reason) => {
+  expect(whyNotOnDisks(names, NODES)).toEqual(reason);
 });

@@ -1,8 +1,6 @@
 /** Which disks a fault hits. */
 import type { Disk } from '../../backends/disk.ts';
 import type { EquippedNode, LabNode } from '../../backends/lab-node.ts';
-import { say } from '../../kernel/messages/message.ts';
-import type { Message } from '../../kernel/messages/message.ts';
 
 export type StatefulNode = Pick<LabNode, 'name' | 'onState'>;
 export type DiskUser = Pick<EquippedNode, 'name' | 'disk'> & Partial<Pick<EquippedNode, 'tryWrite'>>;
@@ -23,9 +21,9 @@ export function disksOf(names: readonly string[], nodes: readonly DiskUser[]): r
 }
 
 /** Replicas may share a disk. Then a fault must name all of them. */
-export function whyNotOnDisks(names: readonly string[], nodes: readonly DiskUser[]): Message | null {
+export function whyNotOnDisks(names: readonly string[], nodes: readonly DiskUser[]): string | null {
   const without = nodes.find(({ name, disk }) => disk === null && names.includes(name));
-  if (without !== undefined) return say('unsupported.no-disk', { node: without.name });
+  if (without !== undefined) return `${without.name} has no disk; name one in the target`;
   const shared = disksOf(names, nodes).find(({ users }) => users.some(({ name }) => !names.includes(name)));
-  return shared === undefined ? null : say('unsupported.shared-disk', { nodes: shared.name });
+  return shared === undefined ? null : `${shared.name} share one disk, so the fault must hit all of them`;
 }

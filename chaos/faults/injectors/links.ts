@@ -2,7 +2,6 @@
  * Network faults of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
 import type { ProxyCounts } from '../../backends/processes/proxy.ts';
@@ -74,11 +73,13 @@ export class LinkFault implements Fault {
     const checks: Check[] = [
       ...this.#before,
       {
-        claim: say('evidence.links', { count: this.#struck.length }),
+        claim: `${this.#struck.length} links are affected, and no others`,
         holds: this.#struck.length > 0 && this.#links.isInForce(demand),
       },
-      { claim: this.#isOwn ? claim : say('evidence.probes-only', { claim }), holds },
-      ...(this.#missesTraffic ? [{ claim: say('evidence.own-traffic', { count: 0 }), holds: false }] : []),
+      { claim: this.#isOwn ? claim : `${claim} (only the lab's probes)`, holds },
+      ...(this.#missesTraffic
+        ? [{ claim: "the fault hit the target's own traffic 0 times", holds: false }]
+        : []),
       ...looks,
     ];
     return evidenceOf(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
@@ -92,7 +93,7 @@ export class LinkFault implements Fault {
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
     const checks: Check[] = [
-      { claim: say('evidence.links-free'), holds: this.#links.isGone(this.#strain.demand) },
+      { claim: 'no link is affected any more', holds: this.#links.isGone(this.#strain.demand) },
     ];
     if (options.probes !== false) checks.push(await this.#look('after'));
     const seen = this.#seen();
@@ -111,7 +112,7 @@ export class LinkFault implements Fault {
 
   async #look(when: 'before' | 'during' | 'after'): Promise<Check> {
     const { claim, holds } = await this.#links.matrix();
-    return { claim: say(`evidence.${when}`, { claim }), holds };
+    return { claim: `${when}: ${claim}`, holds };
   }
 
   /** The counts since the fault was injected, summed over its links. */

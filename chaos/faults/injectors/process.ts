@@ -6,7 +6,6 @@ import { ANSWER_LIMIT_MS } from '../../backends/ask-node.ts';
 import type { Answer, Process, ProcessStatus } from '../../backends/lab-node.ts';
 import { evidenceOf, FaultError } from '../../kernel/fault.ts';
 import type { Check, Fault } from '../../kernel/fault.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import { onEach } from './together.ts';
 
@@ -32,9 +31,9 @@ export interface ProcessSteps<Node extends Process = Process> {
 const RETURN = { everyMs: 50, budgetMs: 30_000 };
 const NOTHING_COUNTED = { count: 0, bytes: 0 };
 const PORT_CLAIMS = {
-  refused: 'evidence.port-closed',
-  silent: 'evidence.port-silent',
-  answered: 'evidence.answered',
+  refused: 'its port is closed',
+  silent: 'its port accepts connections, but never answers',
+  answered: 'a request is answered',
 } as const;
 
 /** Applies the same fault to all named nodes at once. */
@@ -69,7 +68,7 @@ function processFault<Node extends Process>(node: Node, steps: ProcessSteps<Node
       const { wanted, limitMs = ANSWER_LIMIT_MS } = steps.port ?? {};
       const answer = wanted === undefined ? null : await node.ask(limitMs);
       if (wanted !== undefined && answer !== null)
-        checks.push({ claim: say(PORT_CLAIMS[wanted], { node: name, answer }), holds: answer === wanted });
+        checks.push({ claim: `${name}: ${PORT_CLAIMS[wanted]} (${answer})`, holds: answer === wanted });
       return evidenceOf(checks, NOTHING_COUNTED);
     },
     lift,
@@ -82,9 +81,7 @@ function processFault<Node extends Process>(node: Node, steps: ProcessSteps<Node
         const said = (await node.ask(ANSWER_LIMIT_MS)) ?? 'unasked';
         return said === 'answered' || said === 'unasked' ? said : null;
       }, RETURN);
-      const claim = say(answer === 'unasked' ? 'evidence.runs-again' : 'evidence.answers-again', {
-        node: name,
-      });
+      const claim = answer === 'unasked' ? `${name} runs again` : `${name} answers again`;
       return evidenceOf([{ claim, holds: answer !== null }], NOTHING_COUNTED);
     },
   };

@@ -2,7 +2,6 @@
  * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. The evidence is the table
  * as read back, the kernel's counters, and the matrix of probes before, during and after.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
 import { poll } from '../../kernel/poll.ts';
@@ -66,7 +65,8 @@ class RuleFault implements Fault {
       ...standings.map(inForce),
       ...this.#rules.historyOf(this.#ruling),
     ];
-    if (standings.length === 0) checks.push({ claim: say('evidence.somewhere'), holds: false });
+    if (standings.length === 0)
+      checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
     let counted = this.#counted(standings);
     this.#own ??= new Set(counted.filter(({ holds }) => holds).map(keyOf));
     const own = this.#own;
@@ -79,7 +79,7 @@ class RuleFault implements Fault {
     }
     for (const check of counted) {
       const { claim, holds } = check;
-      checks.push({ claim: own.has(keyOf(check)) ? claim : say('evidence.probes-only', { claim }), holds });
+      checks.push({ claim: own.has(keyOf(check)) ? claim : `${claim} (only the lab's probes)`, holds });
     }
     checks.push(...(await this.#look('during', options)));
     this.#last = {
@@ -93,7 +93,7 @@ class RuleFault implements Fault {
     await this.lift();
     await this.#rules.awaitRestarts();
     const checks: Check[] = [
-      { claim: say('evidence.rules-gone'), holds: true },
+      { claim: 'no namespace has the rules any more', holds: true },
       ...((await this.#ruling.healed?.(this.#rules)) ?? []),
     ];
     checks.push(...(await this.#look('after', options)));
@@ -118,7 +118,7 @@ class RuleFault implements Fault {
     const hits = (await poll(count, OWN_TRAFFIC)) ?? 0;
     return hits === 'excused'
       ? []
-      : [{ claim: say('evidence.own-traffic', { count: hits }), holds: hits > 0 }];
+      : [{ claim: `the fault hit the target's own traffic ${hits} times`, holds: hits > 0 }];
   }
 
   #counted(standings: readonly Standing[]): readonly Counted[] {
@@ -132,7 +132,7 @@ class RuleFault implements Fault {
 
   async #look(when: 'before' | 'during' | 'after', { probes }: EvidenceOptions): Promise<readonly Check[]> {
     const found = probes === false ? null : await this.#rules.matrix();
-    return found === null ? [] : [{ ...found, claim: say(`evidence.${when}`, { claim: found.claim }) }];
+    return found === null ? [] : [{ ...found, claim: `${when}: ${found.claim}` }];
   }
 }
 
@@ -173,7 +173,7 @@ function inForce({ node, block, rendered, listing }: Standing): Check {
   const has = listing === null ? '' : namesOf(listing.pairs);
   const present = new Set(has.split(' '));
   return {
-    claim: say('evidence.rules', { node: node.name }),
+    claim: `${node.name}: the rules are loaded as rendered`,
     holds:
       listing !== null &&
       rendered !== null &&

@@ -1,6 +1,5 @@
 /** Describes a fault as nftables rules. ./rules.ts turns the description into a `Fault`. */
 import type { Check } from '../../kernel/fault.ts';
-import type { Message } from '../../kernel/messages/message.ts';
 import type { Demand, NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
 
 /** What a fault demands of the namespaces, and how it is proven beyond the rules themselves. */
@@ -8,7 +7,7 @@ export interface Ruling extends Demand {
   readonly kind: string;
   readonly means: string;
   /** @returns why it is impossible between these nodes */
-  whyNot?(running: readonly RuledNode[]): Message | null;
+  whyNot?(running: readonly RuledNode[]): string | null;
   /** Absent if the fault need not hit any traffic. */
   readonly traffic?: Traffic;
   /** Checks of the kernel's and the proxies' counters. */

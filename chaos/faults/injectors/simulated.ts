@@ -2,7 +2,6 @@
  * Faults of the simulated backend: packet rules, and failures of simulated machines. Evidence is the backend's own
  * state.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { evidenceOf } from '../../kernel/fault.ts';
 import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
 import type { Host } from '../../../sim/host.ts';
@@ -72,7 +71,10 @@ class SimulatedFault implements Fault {
   #told(isOn: boolean): Evidence {
     const dropped = (): number => this.#site.dropped - this.#droppedBefore;
     const checks = this.#turn.checks?.(isOn, dropped) ?? [
-      { claim: say(isOn ? 'evidence.in-effect' : 'evidence.lifted'), holds: (this.#end !== null) === isOn },
+      {
+        claim: isOn ? 'the fault is in effect' : 'the fault is lifted',
+        holds: (this.#end !== null) === isOn,
+      },
     ];
     return evidenceOf(checks, { count: dropped(), bytes: 0 });
   }

@@ -1,5 +1,4 @@
 /** Limits the traffic into and out of nodes to a number of kilobytes per second. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import type { NetworkRules, RuledNode } from '../../backends/containers/network-rules.ts';
@@ -35,7 +34,7 @@ export const bandwidth: FaultKind<typeof schema> = {
       tries: [{ kind: 'rate', pairs: [{ peer: '192.0.2.1', port: 9000 }], kBps: 50 }],
       rules: rulingOf,
     }),
-    processes: say('unsupported.processes'),
+    processes: 'this fault needs containers',
     simulated: null,
   },
 };
@@ -55,7 +54,7 @@ function rulingOf({ kind, nodes: struck, kBps }: Bandwidth): Ruling {
     counted: (_, standings) =>
       standings.map(({ node, stopped: { packets } }) => ({
         of: [node.name],
-        claim: say('evidence.over-limit', { node: node.name, packets }),
+        claim: `${node.name}: ${packets} packets over the limit`,
         holds: packets > 0,
       })),
     measured: (rules, standings) => Promise.all(standings.map(({ node }) => transferFrom(node, rules, kBps))),
@@ -71,15 +70,9 @@ async function transferFrom(node: RuledNode, { running }: NetworkRules, kBps: nu
     ms: 1,
   };
   const rate = (bytes - bucketBytes(kBps)) / 1024 / (ms / 1000);
+  const transfer = `${reader?.name ?? ''} ← ${node.name}: ${bytes} bytes in ${ms} ms`;
   return {
-    claim: say('evidence.rate-after-burst', {
-      reader: reader?.name ?? '',
-      node: node.name,
-      bytes,
-      ms,
-      rate: tenths(rate),
-      kBps,
-    }),
+    claim: `${transfer}, ${tenths(rate)} kB/s after a burst (max. ${kBps})`,
     holds: rate > 0 && rate <= kBps * RATE_SLACK,
   };
 }

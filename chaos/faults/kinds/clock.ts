@@ -2,7 +2,6 @@
  * Changes the wall clock of running nodes: it jumps, or runs too fast or too slow. libfaketime does this between the
  * node and its libc. The monotonic clock stays right, as on a real machine.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import { CLOCK_READ_EVERY_MS } from '../../backends/lab-node.ts';
@@ -38,9 +37,10 @@ export const clock: FaultKind<typeof schema> = {
       by: 'The library libfaketime changes the time that the node reads.',
       make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => wrongClock(spec, node)),
     },
-    processes: say('unsupported.processes'),
+    processes: 'this fault needs containers',
     simulated: byTurn({
-      whyNot: ({ driftPpm }) => (driftPpm === 0 ? null : say('unsupported.drift')),
+      whyNot: ({ driftPpm }) =>
+        driftPpm === 0 ? null : 'a simulated clock cannot start to drift during a run',
       turn: ({ nodes: names, jumpMs }, site) => {
         const struck = hostsOf(site, names);
         return {
@@ -111,12 +111,7 @@ async function offsetOf(node: ClockNode): Promise<number> {
 
 function offCheck(node: string, offMs: number, wantedMs: number, slackMs: number, tells: boolean): Check {
   return {
-    claim: say('evidence.clock', {
-      node,
-      offMs: Math.round(offMs),
-      wantedMs: Math.round(wantedMs),
-      slackMs: Math.round(slackMs),
-    }),
+    claim: `${node}: clock ${Math.round(offMs)} ms ahead (${Math.round(wantedMs)} ± ${Math.round(slackMs)} wanted)`,
     holds: tells && Math.abs(offMs - wantedMs) <= slackMs,
   };
 }

@@ -5,7 +5,6 @@
 import { z } from 'zod';
 import { NodeStartError } from '../../kernel/cluster.ts';
 import type { Check, Fault } from '../../kernel/fault.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { seeded } from '../../kernel/seeded.ts';
 import type { FaultKind, MakeBase } from '../kind.ts';
 import type { StatefulNode } from '../injectors/disks.ts';
@@ -69,7 +68,7 @@ function damaged(spec: Corrupt, node: StatefulNode, kill: Fault): Fault {
     kill.lift().catch(async (error: unknown) => {
       if (!(error instanceof NodeStartError)) throw error;
       refusals.push({
-        claim: say('evidence.refused-start', { node: node.name, reason: error.message }),
+        claim: `${node.name} refused to start, and got its undamaged file back: ${error.message}`,
         holds: true,
       });
       await node.onState('cp .lab-undamaged "$(cat .lab-damaged)"');
@@ -83,8 +82,12 @@ cp "$file" .lab-undamaged; echo "$file" >.lab-damaged
 place=$(perl -e '${DAMAGE}' "$file" ${spec.how} ${random().toFixed(9)} ${Math.floor(random() * 8)})
 echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`);
     const [at = '', bytes = '', before = '', , after = '', , ...file] = output.split(' ');
-    const told = { node: node.name, file: file.join(' '), at, bytes, before, after };
-    return [{ claim: say(`evidence.${spec.how}`, told), holds: before !== after }];
+    const place = `byte ${at} of ${bytes}`;
+    const damage =
+      spec.how === 'torn'
+        ? `${file.join(' ')} was cut at ${place}`
+        : `one bit of ${place} in ${file.join(' ')} was flipped`;
+    return [{ claim: `${node.name}: ${damage} (${before} → ${after})`, holds: before !== after }];
   };
   return {
     ...onTopOf(kill, { name: 'corrupt', means: `a file is ${spec.how}`, change }),

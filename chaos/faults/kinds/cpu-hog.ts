@@ -1,5 +1,4 @@
 /** Starts processes beside nodes that do nothing but use processor time. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import { HOG_SECONDS_MAX } from '../../backends/lab-node.ts';
 import type { Hogs, LabNode } from '../../backends/lab-node.ts';
@@ -49,9 +48,9 @@ function busyNeighbours(count: number, node: LabNode): StepFault {
       const alive = (await hogs?.alive()) ?? 0;
       const usedMs = ((await hogs?.cpuMs()) ?? 0) - before;
       return [
-        { claim: say('evidence.busy', { node: node.name, alive, count }), holds: alive === count },
+        { claim: `${node.name}: ${alive} of ${count} busy processes run`, holds: alive === count },
         {
-          claim: say('evidence.busy-time', { node: node.name, ms: Math.round(usedMs), least: USED_MS_MIN }),
+          claim: `${node.name}: ${Math.round(usedMs)} ms of processor time used (${USED_MS_MIN} at least)`,
           holds: usedMs >= USED_MS_MIN,
         },
       ];
@@ -59,7 +58,7 @@ function busyNeighbours(count: number, node: LabNode): StepFault {
     lift: async () => hogs?.stop(),
     healed: async () => {
       const alive = (await hogs?.alive()) ?? 0;
-      return [{ claim: say('evidence.busy-left', { node: node.name, alive }), holds: alive === 0 }];
+      return [{ claim: `${node.name}: ${alive} busy processes left`, holds: alive === 0 }];
     },
   });
 }

@@ -1,7 +1,6 @@
 /** Kills nodes the way the OOM killer would. The lab does not start them again: their restart policy must. */
 import { z } from 'zod';
 import type { ContainerNode } from '../../backends/containers/node.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
 import { onProcesses } from '../injectors/process.ts';
 import type { ProcessSteps } from '../injectors/process.ts';
@@ -15,7 +14,7 @@ const STEPS: ProcessSteps<ContainerNode> = {
   inject: (node) => node.crash(),
   heal: async () => Date.now(),
   check: (node, { life }, before) => ({
-    claim: say('evidence.processes-gone', { node }),
+    claim: `${node}: its processes are gone`,
     holds: before.life !== null && life !== before.life,
   }),
 };
@@ -31,7 +30,7 @@ export const crash: FaultKind<typeof schema> = {
       anyProject: true,
       make: (spec, site) => onProcesses<ContainerNode>(spec.nodes, site.nodes, STEPS),
     },
-    processes: say('unsupported.crash'),
+    processes: 'processes have no restart policy',
     simulated: null,
   },
 };

@@ -1,7 +1,6 @@
 /** Fills the disk of nodes to the last byte. The disk is a small file system that holds only their state. */
 import { z } from 'zod';
 import type { Check, Fault } from '../../kernel/fault.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
 import { disksOf } from '../injectors/disks.ts';
 import type { DiskUser, UsedDisk } from '../injectors/disks.ts';
@@ -24,7 +23,7 @@ export const diskFull: FaultKind<typeof schema> = {
   trials: ([first = '']) => [{ name: 'disk full', spec: { kind: 'disk-full', nodes: [first] } }],
   backends: {
     containers: { by: 'A helper container fills the ext4 disk.', anyProject: true, make },
-    processes: say('unsupported.processes'),
+    processes: 'this fault needs containers',
     simulated: null,
   },
 };
@@ -41,7 +40,7 @@ function make(spec: z.infer<typeof schema>, site: { readonly nodes: readonly Dis
 function fullDisk({ name, disk, users }: UsedDisk): StepFault {
   let free = Number.NaN;
   const checks = async (isFull: boolean): Promise<readonly Check[]> => [
-    { claim: say('evidence.free-bytes', { node: name, free }), holds: isFull ? free === 0 : free > 0 },
+    { claim: `${name}: ${free} bytes free on its disk`, holds: isFull ? free === 0 : free > 0 },
     ...(await Promise.all(users.map((user) => tryWrites(user, isFull)))).flat(),
   ];
   return new StepFault({
@@ -60,6 +59,6 @@ async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly Chec
   let { taken, said } = await node.tryWrite(isFull ? LARGE : SMALL);
   for (let count = 1; isFull && taken && count < WRITES_MAX; count += 1)
     ({ taken, said } = await node.tryWrite(LARGE));
-  const code = isFull ? 'evidence.write-refused' : 'evidence.write-taken';
-  return [{ claim: say(code, { node: node.name, answer: said }), holds: taken !== isFull }];
+  const claim = `${node.name}: a write is ${isFull ? 'not ' : ''}acknowledged (${said})`;
+  return [{ claim, holds: taken !== isFull }];
 }

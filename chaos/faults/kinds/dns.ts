@@ -1,5 +1,4 @@
 /** Drops the answers of the resolver: nodes cannot look up any name. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import { within } from '../../backends/containers/network-rules.ts';
@@ -23,7 +22,7 @@ export const dns: FaultKind<typeof schema> = {
       anyProject: true,
       rules: rulingOf,
     }),
-    processes: say('unsupported.dns'),
+    processes: 'nodes on loopback use addresses, not names',
     simulated: null,
   },
 };
@@ -51,7 +50,7 @@ async function lookUps(
       within(node, async (sidecar) => {
         const found = await sidecar.resolves(node.serviceName);
         return {
-          claim: say(found ? 'evidence.resolves' : 'evidence.resolves-not', { node: node.name }),
+          claim: found ? `${node.name} resolves names` : `${node.name} cannot resolve names`,
           holds: found === isWanted,
         };
       }),

@@ -1,5 +1,4 @@
 /** Freezes nodes. Their sockets stay open, but nothing answers until they resume. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { FaultKind } from '../kind.ts';
 import { onProcesses } from '../injectors/process.ts';
@@ -32,12 +31,12 @@ export const freeze: FaultKind<typeof schema> = {
       by: 'The lab sends SIGSTOP, or uses the cgroup freezer.',
       anyProject: true,
       whyNot: ({ how }, { isForeign }) =>
-        how === 'sigstop' && isForeign ? say('unsupported.sigstop') : null,
+        how === 'sigstop' && isForeign ? 'only the control group freezer works in any container' : null,
       make: (spec, site) => onProcesses(spec.nodes, site.nodes, stepsOf(spec)),
     },
     processes: {
       by: 'The lab sends SIGSTOP.',
-      whyNot: ({ how }) => (how !== 'cgroup' ? null : say('unsupported.cgroup')),
+      whyNot: ({ how }) => (how !== 'cgroup' ? null : 'these processes have no control group of their own'),
       make: (spec, site) => onProcesses(spec.nodes, site.nodes, stepsOf({ ...spec, how: 'sigstop' })),
     },
     simulated: byTurn({
@@ -47,7 +46,7 @@ export const freeze: FaultKind<typeof schema> = {
           begin: () => endAll(struck.map((host) => host.freeze())),
           checks: (isOn) => [
             {
-              claim: say(isOn ? 'evidence.frozen' : 'evidence.thawed'),
+              claim: isOn ? 'the nodes are frozen' : 'the nodes run again',
               holds: struck.every(({ isStalled }) => isStalled === isOn),
             },
           ],
@@ -64,7 +63,7 @@ function stepsOf({ how }: z.infer<typeof schema>): ProcessSteps {
     inject: (node) => node.freeze(how),
     heal: (node) => node.thaw(),
     check: (node, { state }) => ({
-      claim: say('evidence.processes-stopped', { node }),
+      claim: `${node}: its processes are stopped`,
       holds: state === 'frozen',
     }),
     port: { wanted: 'silent', limitMs: SILENT_MS },

@@ -1,5 +1,4 @@
 /** `kill` ends nodes with SIGKILL, and `stop` with SIGTERM. At the heal, they start again with the state they had. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Process } from '../../backends/lab-node.ts';
 import type { Breaking } from '../kind.ts';
@@ -24,7 +23,7 @@ function ending<Kind extends string>(kind: Kind, signal: string, end: (node: Pro
     inject: end,
     heal: async (node) => (await node.start()).launchedAt,
     check: (node, { state }) => ({
-      claim: say('evidence.processes-gone', { node }),
+      claim: `${node}: its processes are gone`,
       holds: state === 'stopped',
     }),
     port: { wanted: 'refused' },
@@ -49,7 +48,7 @@ function ending<Kind extends string>(kind: Kind, signal: string, end: (node: Pro
             },
             checks: (isOn) => [
               {
-                claim: say(isOn ? 'evidence.down' : 'evidence.up'),
+                claim: isOn ? 'the nodes are down' : 'the nodes are up',
                 holds: struck.every(({ isUp }) => isUp !== isOn),
               },
             ],

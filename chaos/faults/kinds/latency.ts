@@ -1,5 +1,4 @@
 /** Delays links: everything arrives later, in order, by a fixed time plus or minus a jitter. */
-import { say } from '../../kernel/messages/message.ts';
 import { isIPv6 } from 'node:net';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
@@ -45,9 +44,10 @@ export const latency: FaultKind<typeof schema> = {
       anyProject: true,
       rules: rulingOf,
     }),
-    processes: say('unsupported.processes'),
+    processes: 'this fault needs containers',
     simulated: byTurn({
-      whyNot: ({ jitterMs }) => (jitterMs === 0 ? null : say('unsupported.jitter')),
+      whyNot: ({ jitterMs }) =>
+        jitterMs === 0 ? null : 'simulated links have their own jitter; use jitterMs 0',
       turn: (spec, site) => ({
         begin: () =>
           site.faults.delay(
@@ -82,7 +82,7 @@ function rulingOf(spec: Latency, { isForeign }: Equipment): Ruling {
     means: `proxies delay new connections into and out of ${where} by ${delay} each way; existing ones are reset`,
     whyNot: (running) =>
       running.some((node) => addressesOf(node, node).some((one) => isIPv6(one)))
-        ? say('unsupported.ipv6')
+        ? 'a delay needs networks without IPv6'
         : null,
     blockOf: (node, running) => {
       const pairs = running
@@ -108,7 +108,7 @@ function rulingOf(spec: Latency, { isForeign }: Equipment): Ruling {
     counted: (_, standings) =>
       standings.map(({ node, delayed: count }) => ({
         of: [node.name],
-        claim: say('evidence.delayed-on', { node: node.name, count }),
+        claim: `${node.name}: ${count} chunks delayed`,
         holds: count > 0,
       })),
     measured: (rules, standings) => firstBytes(spec, rules, standings),
@@ -134,12 +134,7 @@ async function firstBytes(
       const least = (port === HTTP_PORT ? 2 : 1) * ends * Math.max(0, ms - jitterMs);
       const quickest = Number((await node.execute(['bash', '-c', firstByteAfter(to.address, port)])).output);
       return {
-        claim: say('evidence.first-byte', {
-          from: node.name,
-          to: `${to.name}:${port}`,
-          ms: quickest,
-          least,
-        }),
+        claim: `${node.name} → ${to.name}:${port}: first byte after ${quickest} ms (${least} at least)`,
         holds: Number.isFinite(quickest) && quickest >= least - SLACK_MS,
       };
     });

@@ -5,7 +5,6 @@
 import { z } from 'zod';
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
 import type { Check } from '../../kernel/fault.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import type { LabNode } from '../../backends/lab-node.ts';
 import type { Guest } from '../../backends/site.ts';
@@ -63,8 +62,8 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
     const { sent, missing } = await readLog();
     const isProven = missing.length === 0 && sent.length > 0;
     const claim = isProven
-      ? say('evidence.lies-told', { lies: sent.join(', ') })
-      : say('evidence.lies-missing', { lies: (missing.length > 0 ? missing : lies).join(', ') });
+      ? `the liar told these lies: ${sent.join(', ')}`
+      : `the liar did not tell: ${(missing.length > 0 ? missing : lies).join(', ')}`;
     // Its log is the proof. It runs unbundled, and may be too slow to answer a request on a busy machine.
     return [{ claim, holds: isProven && member?.state === 'running' }];
   };
@@ -80,6 +79,6 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
     lift: async () => {
       if (member !== null) await cluster.shrink();
     },
-    healed: async () => [{ claim: say('evidence.liar-gone'), holds: member?.state !== 'running' }],
+    healed: async () => [{ claim: 'the liar is gone', holds: member?.state !== 'running' }],
   });
 }

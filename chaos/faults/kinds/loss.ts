@@ -1,7 +1,6 @@
 /**
  * Drops packets at random, between nodes only. The lab's own requests come from another address and are not dropped.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { RuledNode, Standing } from '../../backends/containers/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
@@ -37,7 +36,7 @@ export const loss: FaultKind<typeof schema> = {
       tries: [{ kind: 'loss', pairs: [{ peer: '192.0.2.1', port: 9000 }], percent: 20 }],
       rules: rulingOf,
     }),
-    processes: say('unsupported.loss'),
+    processes: 'a proxy passes on a stream of bytes and cannot drop single packets',
     simulated: null,
   },
 };
@@ -71,7 +70,7 @@ function countedLoss(percent: number, { node, stopped: { rules } }: Standing): C
   const slack = DEVIATIONS_MAX * Math.sqrt(seen * share * (1 - share));
   return {
     of: [node.name],
-    claim: say('evidence.loss', { node: node.name, lost, seen, percent, least: PACKETS_MIN }),
+    claim: `${node.name}: ${lost} of ${seen} packets lost (${percent} % wanted, ${PACKETS_MIN} needed to judge)`,
     holds: seen >= PACKETS_MIN && lost > 0 && Math.abs(lost - seen * share) <= slack,
   };
 }

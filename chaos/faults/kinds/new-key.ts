@@ -2,7 +2,6 @@
  * Gives the whole cluster a new key while it runs, as an operator does: add the new key, use it, and remove the old one
  * when the fault is lifted. No node may be disturbed by it.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Check } from '../../kernel/fault.ts';
@@ -45,7 +44,7 @@ function changedKey(site: Keyed): StepFault {
   const checks = (): Promise<readonly Check[]> =>
     Promise.all(
       site.nodes.map(async (node) => ({
-        claim: say('evidence.keys', { node: node.name, keys: keys.join(', ') }),
+        claim: `${node.name} has read that these keys are valid: ${keys.join(', ')}`,
         holds: await hasRead(node, keys),
       })),
     );

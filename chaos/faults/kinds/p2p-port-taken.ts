@@ -10,7 +10,6 @@ import type { LatticeNode } from '../../backends/containers/lattice-node.ts';
 import { P2P_PORT } from '../../backends/ports.ts';
 import { NodeStartError } from '../../kernel/cluster.ts';
 import type { ClusterNode } from '../../kernel/cluster.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../injectors/steps.ts';
 import { onEach } from '../injectors/together.ts';
@@ -57,14 +56,14 @@ function taken(node: ClusterNode, holder: Holder): StepFault {
       });
     },
     inForce: async () => [
-      { claim: say('evidence.port-held', { node: node.name }), holds: await holder.holds() },
+      { claim: `${node.name}: another process holds its P2P port`, holds: await holder.holds() },
     ],
     lift: async () => {
       await holder.release();
       await node.start();
     },
     healed: async () => [
-      { claim: say('evidence.port-free', { node: node.name }), holds: !(await holder.holds()) },
+      { claim: `${node.name}: the lab has released its P2P port`, holds: !(await holder.holds()) },
     ],
   });
 }

@@ -1,5 +1,4 @@
 /** Cuts links: a node drops all packets of the nodes against which it holds a grudge, on some ports or all. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import { addressesOf } from '../../backends/containers/network-rules.ts';
@@ -65,7 +64,7 @@ export const partition: FaultKind<typeof schema> = {
     processes: byLinks({
       by: 'The proxies hold all data back. If the cut is in both directions, they can also reset the connections.',
       whyNot: ({ how, grudges: held }) =>
-        how === 'drop' || isMutual(held) ? null : say('unsupported.one-way-reset'),
+        how === 'drop' || isMutual(held) ? null : 'a proxy resets a connection for both ends, not for one',
       strain: strainOf,
     }),
     simulated: byTurn({ turn: turnOf }),
@@ -122,7 +121,7 @@ function countedPair(a: string, b: string, standings: readonly Standing[]): Coun
   const [there, back] = [stoppedAt(a, b), stoppedAt(b, a)];
   return {
     of: [a, b],
-    claim: say('evidence.packets-stopped', { node: a, other: b, there, back }),
+    claim: `${a} and ${b}: ${there} + ${back} packets stopped`,
     holds: there + back > 0,
   };
 }
@@ -148,8 +147,8 @@ function conditionOf({ grudges: held, how }: Partition, { from, to }: Link): Con
 }
 
 function checkCounts(how: Partition['how'], { chunks, dials, resets }: ProxyCounts): Check {
-  if (how === 'reset') return { claim: say('evidence.resets', { count: resets }), holds: resets > 0 };
-  return { claim: say('evidence.dropped', { chunks, dials }), holds: chunks + dials > 0 };
+  if (how === 'reset') return { claim: `${resets} connections reset`, holds: resets > 0 };
+  return { claim: `${chunks} chunks and ${dials} connection attempts dropped`, holds: chunks + dials > 0 };
 }
 
 function turnOf(spec: Partition, site: SimulatedSite): Turn {
@@ -184,10 +183,10 @@ function turnOf(spec: Partition, site: SimulatedSite): Turn {
           .filter(([from]) => holdsGrudge(held, to, from))
           .flatMap(([, b]) => lungs.map((lung) => !site.simulation.passes(b.number, a.number, lung))),
       );
-      if (!isOn) return [{ claim: say('evidence.packets-pass'), holds: !isDropped.includes(true) }];
+      if (!isOn) return [{ claim: 'packets pass again', holds: !isDropped.includes(true) }];
       return [
-        { claim: say('evidence.all-dropped'), holds: !isDropped.includes(false) },
-        { claim: say('evidence.some-dropped'), holds: dropped() > 0 },
+        { claim: 'every targeted packet is dropped', holds: !isDropped.includes(false) },
+        { claim: 'packets were dropped', holds: dropped() > 0 },
       ];
     },
   };

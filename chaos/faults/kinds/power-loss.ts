@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import type { Fault } from '../../kernel/fault.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { allOrFirstError } from '../../kernel/settle.ts';
 import type { FaultKind, MakeBase } from '../kind.ts';
 import { disksOf } from '../injectors/disks.ts';
@@ -29,7 +28,7 @@ export const powerLoss: FaultKind<typeof schema> = {
           site.disks.refuseOtherUsers(site.nodes.filter(({ name }) => names.includes(name))),
         ),
     },
-    processes: say('unsupported.processes'),
+    processes: 'this fault needs containers',
     // A simulated disk never keeps more than was flushed.
     simulated: { by: 'in virtual time', make: (spec, _site, makeBase) => losing(spec.nodes, [], makeBase) },
   },
@@ -51,7 +50,7 @@ function losing(
     change: () =>
       allOrFirstError(
         disks.map(async ({ name, disk }) => ({
-          claim: say('evidence.unflushed', { node: name }),
+          claim: `${name}: unflushed writes are gone`,
           holds: await disk.losePower(),
         })),
       ),

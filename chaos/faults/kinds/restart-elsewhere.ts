@@ -1,5 +1,4 @@
 /** Restarts nodes at another address. The other nodes only know the old one and must find them again. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
@@ -34,7 +33,7 @@ export const restartElsewhere: FaultKind<typeof schema> = {
 function startElsewhere(node: LabNode): StepFault {
   let moved = { from: '', to: '' };
   const isThere = async (): Promise<Check> => ({
-    claim: say('evidence.answers-there', { node: node.name }),
+    claim: `${node.name} answers at its new address`,
     holds: await answers(node.url),
   });
   return new StepFault({
@@ -45,7 +44,7 @@ function startElsewhere(node: LabNode): StepFault {
     },
     inForce: async () => [
       {
-        claim: say('evidence.moved', { node: node.name, from: moved.from, to: moved.to }),
+        claim: `${node.name} moved from ${moved.from} to ${moved.to}`,
         holds: moved.from !== moved.to,
       },
       await isThere(),

@@ -1,5 +1,4 @@
 /** Stops or kills nodes and starts them again at once, so there is nothing to lift. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { FaultKind } from '../kind.ts';
 import { onProcesses } from '../injectors/process.ts';
@@ -43,7 +42,7 @@ export const restart: FaultKind<typeof schema> = {
             return () => {};
           },
           checks: () => [
-            { claim: say('evidence.restarted'), holds: struck.every(({ isUp, life }) => isUp && life > 1) },
+            { claim: 'the nodes have restarted', holds: struck.every(({ isUp, life }) => isUp && life > 1) },
           ],
         };
       },
@@ -64,7 +63,7 @@ function stepsOf({ how }: z.infer<typeof schema>): ProcessSteps {
     // Starting a node that runs only tells since when.
     heal: async (node) => (await node.start()).launchedAt,
     check: (node, { life }, before) => ({
-      claim: say('evidence.new-process', { node }),
+      claim: `${node}: its process started after the fault`,
       holds: life !== null && before.life !== null && life !== before.life,
     }),
     port: { wanted: 'answered' },

@@ -1,5 +1,4 @@
 /** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { ClusterNode } from '../../kernel/cluster.ts';
 import type { Check } from '../../kernel/fault.ts';
@@ -43,7 +42,7 @@ function scaled(to: number, cluster: Scalable): StepFault {
       cluster.nodes.map(async (node) => node.state === 'running' && (await answers(node.url))),
     );
     const count = running.filter(Boolean).length;
-    return [{ claim: say('evidence.nodes-up', { count, wanted }), holds: count === wanted }];
+    return [{ claim: `${count} nodes answer (${wanted} wanted)`, holds: count === wanted }];
   };
   return new StepFault({
     name: 'scale',

@@ -46,7 +46,9 @@ it.each(['torn', 'flipped'] as const)('gives a %s file back only to a node that 
   });
   await picky.inject();
   expect(await picky.evidence()).toMatchObject({ ok: true });
-  expect(await picky.heal()).toMatchObject({ checks: [{ claim: { code: 'evidence.refused-start' } }] });
+  expect(await picky.heal()).toMatchObject({
+    checks: [{ claim: expect.stringContaining('refused to start') }],
+  });
   const careless = faultOf(spec);
   await careless.inject();
   expect(await careless.heal()).toMatchObject({ checks: [] });
@@ -65,7 +67,7 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
   const onState = async (script: string) => String(execFileSync('bash', ['-ec', script], { cwd })).trim();
   const site = { nodes: [{ name: 'a', onState }] } as unknown as ProcessSite;
   const way = kindOf(spec).backends.processes;
-  if ('code' in way) throw new Error('unsupported');
+  if (typeof way === 'string') throw new Error('unsupported');
   const none = async () => [];
   const steps = { inject: async () => undefined, lift: async () => start(), inForce: none, healed: none };
   return way.make(spec, site, () => new StepFault({ name: '', means: '', ...steps }));

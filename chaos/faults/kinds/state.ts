@@ -7,7 +7,6 @@ import { z } from 'zod';
 import type { DiskImage } from '../../../sim/disk.ts';
 import type { Host } from '../../../sim/host.ts';
 import type { Check } from '../../kernel/fault.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { Breaking, MakeBase } from '../kind.ts';
 import type { StatefulNode } from '../injectors/disks.ts';
 import { onTopOf } from '../injectors/on-top.ts';
@@ -77,7 +76,10 @@ function changing<Kind extends 'wipe' | 'backup' | 'restore'>(kind: Kind, change
       const check = async (node: Node): Promise<Check> => {
         const sums = await apply(node);
         const told = { before: sums.before || '–', after: sums.after || '–', backup: sums.backup || '–' };
-        return { claim: say('evidence.state', { node: node.name, ...told }), holds: holds(sums) };
+        return {
+          claim: `${node.name}: checksum of its state ${told.before} → ${told.after}; of its backup ${told.backup}`,
+          holds: holds(sums),
+        };
       };
       const struck = site.nodes.filter(({ name }) => spec.nodes.includes(name));
       const addition = { name: kind, means, change: () => allOrFirstError(struck.map(check)) };

@@ -10,5 +10,5 @@ it('starts the cluster with the image that `from` names', () => {
 });
 
 it('does not call a restart an upgrade', () => {
-  expect(whyNot(spec, 'containers', FULLY_EQUIPPED)).toMatchObject({ code: 'unsupported.no-image' });
+  expect(whyNot(spec, 'containers', FULLY_EQUIPPED)).toBe('an upgrade needs the name of another image');
 });

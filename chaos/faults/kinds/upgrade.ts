@@ -5,7 +5,6 @@
  *   from    the cluster starts with that image, and they change to the image under test. They keep it, because an
  *           older version need not read the state of a newer one
  */
-import { say } from '../../kernel/messages/message.ts';
 import { z } from 'zod';
 import type { Check } from '../../kernel/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
@@ -35,15 +34,16 @@ export const upgrade: FaultKind<typeof schema> = {
     containers: {
       by: 'The nodes keep their data and change `from` an image to your checkout, or to an `image` and back.',
       whyNot: ({ image, from }, { hasImage }) => {
-        if (image === undefined) return from === undefined ? say('unsupported.no-image') : null;
-        return hasImage(image) ? null : say('unsupported.image', { image });
+        if (image === undefined)
+          return from === undefined ? 'an upgrade needs the name of another image' : null;
+        return hasImage(image) ? null : `the engine has no image ${image}`;
       },
       make: (spec, site) => {
         const struck = site.nodes.filter(({ name }) => spec.nodes.includes(name));
         return changed(struck, spec.image ?? site.image, spec.image !== undefined);
       },
     },
-    processes: say('unsupported.upgrade'),
+    processes: 'processes run no image',
     simulated: null,
   },
 };
@@ -56,8 +56,8 @@ function changed(upgraded: readonly LatticeNode[], image: string, goesBack: bool
         const [from = '', now] = [originals.get(node), await node.image()];
         return {
           claim: isBack
-            ? say('evidence.upgraded', { node: node.name, image: now })
-            : say('evidence.upgraded-from', { node: node.name, from, image: now }),
+            ? `${node.name} runs ${now} and answers`
+            : `${node.name} ran ${from}, now runs ${now}, and answers`,
           holds: (isBack ? now === from : now === image && now !== from) && (await answers(node.url)),
         };
       }),

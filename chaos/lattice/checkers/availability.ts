@@ -8,14 +8,13 @@ import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import { excuses, FaultWindows } from '../../checkers/windows.ts';
 import type { HistoryLine } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { limitMs } from '../budgets.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { isEnd } from './operations.ts';
 
 export const availability: Checker = {
   name: 'availability',
-  claim: say('claim.availability'),
+  claim: 'every running node accepts reads and writes',
   begin: (nodes) => new Availability(nodes),
 };
 
@@ -85,13 +84,17 @@ class Availability implements Checking {
       const ms = Math.round(to - from);
       longest[kind] = Math.max(longest[kind], ms);
       if (ms > (how === 'no' ? answerMs : REFUSED_MS_MAX))
-        violations.push({ what: say(`availability.${how}-${kind}`, { node, ms }), at: from, node });
+        violations.push({ what: `${describe(gap)} for ${ms} ms`, at: from, node });
     }
     const numbers = { unavailable_reads_ms_max: longest.reads, unavailable_writes_ms_max: longest.writes };
-    return sometimes(judged(violations, say('availability.longest', longest), numbers), [
-      this.#idle.size === 0 && this.#hasRead,
-      say('availability.untried'),
-    ]);
+    return sometimes(
+      judged(
+        violations,
+        `longest gap on running nodes: ${longest.reads} ms without reads, ${longest.writes} ms without writes`,
+        numbers,
+      ),
+      [this.#idle.size === 0 && this.#hasRead, 'a write on every node, and a read'],
+    );
   }
 
   /** Removes the times in which a fault excused the node. After each, it may need the time of an answer to catch up. */
@@ -106,4 +109,9 @@ class Availability implements Checking {
       [gap],
     );
   }
+}
+
+function describe({ how, kind, node }: Pick<Gap, 'how' | 'kind' | 'node'>): string {
+  const request = kind === 'reads' ? 'read' : 'write';
+  return how === 'no' ? `no successful ${request} on ${node}` : `${node} refused a ${request}`;
 }

@@ -1,10 +1,9 @@
 import { judge } from '../../../test/support/lab/judge.ts';
 import type { HistoryLine } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { budgets } from './budgets.ts';
 
-const FAILOVER = { what: say('measured.mode', { node: 'a', mode: 'HTTP' }), budgetMs: 1_500 };
-const RECOVERY = { what: say('measured.recovered'), budgetMs: 2_000 };
+const FAILOVER = { what: 'a cut off → sync_mode HTTP', budgetMs: 1_500 };
+const RECOVERY = { what: 'healed → all on P2P, new writes everywhere', budgetMs: 2_000 };
 
 function verdictOf(
   backend: string,

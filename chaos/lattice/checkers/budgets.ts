@@ -6,12 +6,12 @@
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Condition, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { HistoryLine, LineOf } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
+import { RECOVERY, seriesOf } from '../../history/measures.ts';
 import { limitMs } from '../budgets.ts';
 
 export const budgets: Checker = {
   name: 'budgets',
-  claim: say('claim.budgets'),
+  claim: 'no time is far beyond its budget',
   begin: () => new Budgets(),
 };
 
@@ -41,7 +41,7 @@ class Budgets implements Checking {
   verdict(): Finding {
     const all = this.#measured;
     const strict = all.filter(({ isStrict }) => isStrict === true && this.#backend !== 'simulated');
-    const kinds = [...Map.groupBy(strict, codeOf).values()];
+    const kinds = [...Map.groupBy(strict, ({ what }) => seriesOf(what)).values()];
     const tooOften = kinds.flatMap((samples) => {
       const missed = samples.filter(isMissed);
       return missed.length > Math.max(1, samples.length / STRICT_SAMPLES) ? missed : [];
@@ -49,28 +49,21 @@ class Budgets implements Checking {
     const late = all.filter((one) => (one.ms ?? Infinity) > this.#limitOf(one) || tooOften.includes(one));
     const met = all.length - all.filter(isMissed).length;
     return sometimes(
-      judged(late.map(violation), say('budgets.met', { met, all: all.length })),
-      [all.length > 0, say('budgets.none')],
-      ...this.#unmeasured.map(({ what, why }): Condition => [
-        false,
-        say('budgets.unmeasured', { what, why }),
-      ]),
+      judged(late.map(violation), `${met} of ${all.length} budgets met`),
+      [all.length > 0, 'nothing with a budget was measured'],
+      ...this.#unmeasured.map(({ what, why }): Condition => [false, `not measured: ${what} (${why})`]),
       ...kinds.map(({ length: count, 0: first }): Condition => [
         count >= STRICT_SAMPLES,
-        say('budgets.few', { what: first?.what ?? '', count, needed: STRICT_SAMPLES }),
+        `${first?.what ?? ''}: ${count} samples, and strict timing needs ${STRICT_SAMPLES}`,
       ]),
     );
   }
 
   #limitOf(measured: Measured): number {
     if (this.#backend === 'simulated') return measured.budgetMs;
-    const what = codeOf(measured) === 'measured.recovered' ? 'recovery' : 'failover';
+    const what = measured.what === RECOVERY ? 'recovery' : 'failover';
     return Math.max(limitMs(what, this.#backend), TOLERANCE * measured.budgetMs);
   }
-}
-
-function codeOf({ what }: Measured): string {
-  return typeof what === 'string' ? what : what.code;
 }
 
 function isMissed({ ms, budgetMs }: Measured): boolean {
@@ -80,7 +73,7 @@ function isMissed({ ms, budgetMs }: Measured): boolean {
 function violation({ what, ms, budgetMs, from }: Measured): Violation {
   const late =
     ms === null
-      ? say('budgets.never', { what, budgetMs })
-      : say('budgets.over', { what, budgetMs, ms: Math.round(ms) });
+      ? `${what}: never, budget ${budgetMs} ms`
+      : `${what}: ${Math.round(ms)} ms, budget ${budgetMs} ms`;
   return { what: late, at: from, node: null };
 }

@@ -6,7 +6,6 @@
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { HistoryLine } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { Reachability } from '../reachability.ts';
@@ -15,7 +14,7 @@ import { Writes } from './operations.ts';
 
 export const carried: Checker = {
   name: 'carried',
-  claim: say('claim.carried'),
+  claim: 'writes reach every node that either lung connects',
   promises: ['P2', 'P4'],
   begin: (nodes) => new Carried(nodes),
 };
@@ -82,18 +81,18 @@ class Carried implements Checking {
         ) {
           isCutToBlame ||= waited.some((period) => period.isCut(node, reader));
           violations.push({
-            what: say('carried.late', { key, ms: Math.round(dueAt - endedAt), node: reader }),
+            what: `${key} had not reached ${reader} after ${Math.round(dueAt - endedAt)} ms`,
             at: endedAt,
             node: reader,
           });
         }
       }
     }
-    const finding = judged(violations, say('carried.crossed', counts));
+    const finding = judged(violations, `${counts.arrived} arrivals, ${counts.crossed} of them across a cut`);
     return sometimes(
       { ...finding, promises: counts.crossed > 0 || isCutToBlame ? ['P2', 'P4'] : ['P2'] },
-      [counts.arrived > 0, say('carried.none')],
-      [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), say('carried.none-crossed')],
+      [counts.arrived > 0, 'no write reached another node'],
+      [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), 'no write crossed a cut'],
     );
   }
 

@@ -7,11 +7,10 @@ import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Finding, Checking } from '../../checkers/checker.ts';
 import type { HistoryLine } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 
 export const convergence: Checker = {
   name: 'convergence',
-  claim: say('claim.convergence'),
+  claim: 'all nodes end with one root and the same values',
   promises: ['P2'],
   begin: (nodes) => new Convergence(nodes),
 };
@@ -48,12 +47,14 @@ class Convergence implements Checking {
     const differ = (part: 'root' | 'values'): boolean => new Set(finals.map((one) => one[part])).size > 1;
     const isUnlike = differ('values') || (differ('root') && !this.#marks.has('converged'));
     const roots = [...this.#finals].map(([node, { root }]) => `${node} ${root.slice(0, 12)}`).join(', ');
-    const violations = isUnlike ? [{ what: say('convergence.unlike', { roots }), at: null, node: null }] : [];
+    const violations = isUnlike
+      ? [{ what: `the nodes end with different states: ${roots}`, at: null, node: null }]
+      : [];
     const unread = this.#nodes.filter((node) => !this.#finals.has(node));
     return sometimes(
-      judged(violations, say('convergence.read', { nodes: finals.length })),
-      [unread.length === 0, say('checked.unread', { nodes: unread.join(', ') })],
-      [this.#marks.has('recovered'), say('convergence.no-recovery')],
+      judged(violations, `final states of ${finals.length} nodes compared`),
+      [unread.length === 0, `no final read of ${unread.join(', ')}`],
+      [this.#marks.has('recovered'), 'a recovery from a fault'],
     );
   }
 }

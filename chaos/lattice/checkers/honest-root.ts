@@ -9,12 +9,10 @@ import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { FinalEntry, HistoryLine, LineOf } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
-import type { Message } from '../../kernel/messages/message.ts';
 
 export const honestRoot: Checker = {
   name: 'honest-root',
-  claim: say('claim.honest-root'),
+  claim: "every node's root matches its entries",
   promises: ['P8'],
   begin: (nodes) => new HonestRoot(nodes),
 };
@@ -42,9 +40,9 @@ class HonestRoot implements Checking {
 
   verdict(): Finding {
     return sometimes(
-      judged(this.#violations, say('honest-root.matches', { keys: this.#keys })),
-      [this.#unread.size === 0, say('checked.unread', { nodes: [...this.#unread].join(', ') })],
-      [this.#keys > 0, say('trial.write')],
+      judged(this.#violations, `roots of up to ${this.#keys} keys recomputed`),
+      [this.#unread.size === 0, `no final read of ${[...this.#unread].join(', ')}`],
+      [this.#keys > 0, 'a write that must survive'],
     );
   }
 
@@ -66,15 +64,16 @@ class HonestRoot implements Checking {
   }
 
   #judge({ node, at, root, size, told, counts, isSteady }: LineOf<'final'>): void {
-    const object = (what: Message): void => void this.#violations.push({ what, at, node });
+    const object = (what: string): void => void this.#violations.push({ what, at, node });
     const computed = digestOf(this.#leaves.toSorted(), 0);
     // Answers from different moments cannot be compared.
     const other = [root, ...(isSteady ? told : [])].find((one) => one !== computed);
-    if (other !== undefined) object(say('honest-root.other', { node, told: other, root: computed }));
+    if (other !== undefined) object(`${node} reports root ${other}, but its records have root ${computed}`);
     const wrong = [size, ...(isSteady ? counts : [])].find((count) => count !== this.#size);
-    if (wrong !== undefined) object(say('honest-root.size', { node, told: wrong, count: this.#size }));
+    if (wrong !== undefined) object(`${node} reports ${wrong} keys, but has ${this.#size}`);
     if (isSteady) {
-      for (const key of this.#unlisted.slice(0, 100)) object(say('honest-root.listed', { node, key }));
+      for (const key of this.#unlisted.slice(0, 100))
+        object(`${node} lists ${key} otherwise than its records say`);
       this.#unread.delete(node);
     }
     this.#keys = Math.max(this.#keys, this.#leaves.length);

@@ -10,14 +10,13 @@ import type { SyncMode } from '../../../node/protocol/events.ts';
 import { judged, sometimes, unknown } from '../../checkers/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import type { HistoryLine, LineOf } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { Reachability } from '../reachability.ts';
 import type { Period } from '../reachability.ts';
 
 export const modeHonesty: Checker = {
   name: 'mode-honesty',
-  claim: say('claim.mode-honesty'),
+  claim: 'sync_mode names the lung that carries data',
   promises: ['P3'],
   begin: (nodes) => new ModeHonesty(nodes),
 };
@@ -52,7 +51,7 @@ class ModeHonesty implements Checking {
   }
 
   verdict(): Finding {
-    if (this.#steadyAt === null) return unknown(say('checked.never-steady'));
+    if (this.#steadyAt === null) return unknown('the cluster never reached a steady state');
     const periods = this.#reachability.periods(this.#steadyAt, this.#endedAt);
     const reports = new Map(this.#nodes.map((node) => [node, this.#reportsOf(node)]));
     const spans = this.#nodes
@@ -72,10 +71,10 @@ class ModeHonesty implements Checking {
     return sometimes(
       judged(
         violations,
-        say('mode-honesty.judged', { changes: statuses.length, periods: confirmed.length, other }),
+        `${statuses.length} status changes, ${confirmed.length} periods judged, ${other} of them outside P2P`,
       ),
-      [silent.length === 0, say('mode-honesty.silent', { nodes: silent.join(', ') })],
-      [!hadToChange || other > 0, say('mode-honesty.untried')],
+      [silent.length === 0, `${silent.join(', ')} never reported a mode`],
+      [!hadToChange || other > 0, 'no node was seen to leave P2P when it had to'],
     );
   }
 
@@ -94,7 +93,13 @@ class ModeHonesty implements Checking {
     const last = wrong.at(-1);
     if (last === undefined) return [];
     if (ms > this.#reachability.modeLimitMs(mode))
-      return [{ what: say('mode-honesty.period', { node, said: last.mode, ms, mode }), at: from, node }];
+      return [
+        {
+          what: `${node} reported ${last.mode} for ${ms} ms, while ${mode} carried the data`,
+          at: from,
+          node,
+        },
+      ];
     // The fault before this span may still change the mode.
     const settledAt = Math.max(
       from + BUDGETS_MS.failover,
@@ -102,7 +107,7 @@ class ModeHonesty implements Checking {
     );
     if (!this.#reachability.isSimulated || last.from <= settledAt) return [];
     const at = Math.round(last.from);
-    return [{ what: say('mode-honesty.moment', { node, said: last.mode, at, mode }), at, node }];
+    return [{ what: `${node} reported ${last.mode} at ${at} ms, while ${mode} carried the data`, at, node }];
   }
 }
 
@@ -125,5 +130,5 @@ function within({ from, to }: Span, reports: readonly Report[]): readonly Report
 function contradictions({ at, node, mode, p2pUp, httpUp }: LineOf<'status'>): readonly Violation[] {
   const isContradiction = (mode === 'P2P' && p2pUp === 0) || (mode === 'HTTP' && httpUp === 0);
   if (!isContradiction) return [];
-  return [{ what: say('mode-honesty.no-peer', { node, mode, at: Math.round(at) }), at, node }];
+  return [{ what: `${node} reported ${mode} at ${Math.round(at)} ms, but had no ${mode} peer`, at, node }];
 }

@@ -3,14 +3,13 @@
  * judges do not count, nor writes that need other members.
  */
 import type { HistoryLine } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { judged, unknown } from '../../checkers/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
 import { Writes } from './operations.ts';
 
 export const noFailedWrites: Checker = {
   name: 'no-failed-writes',
-  claim: say('claim.no-failed-writes'),
+  claim: 'no write fails',
   begin: () => new NoFailedWrites(),
 };
 
@@ -28,14 +27,14 @@ class NoFailedWrites implements Checking {
     if (outcome === 'ok') this.#succeeded += 1;
     else if (call.w === undefined && call.invalid === undefined && call.status !== 404 && call.status !== 412)
       this.#failed.push({
-        what: say('no-failed-writes.failed', { node, reason: call.reason ?? '' }),
+        what: `a write on ${node} failed: ${call.reason ?? ''}`,
         at: line.at,
         node,
       });
   }
 
   verdict(): Finding {
-    const detail = say('no-failed-writes.succeeded', { count: this.#succeeded });
+    const detail = `${this.#succeeded} writes succeeded`;
     return this.#succeeded < WRITES_MIN && this.#failed.length === 0
       ? unknown(detail)
       : judged(this.#failed, detail);

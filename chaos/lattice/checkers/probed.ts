@@ -5,24 +5,23 @@
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker } from '../../checkers/checker.ts';
 import type { LineOf } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { PromiseId } from '../../kernel/promises.ts';
 
 type Probe = LineOf<'probe'>;
 
 export const PROBED: readonly Checker[] = [
-  probed('members-only', 'P6'),
-  probed('no-forgery', 'P6'),
-  probed('starts-without-p2p', 'P4'),
-  probed('newcomer-waits', 'P9'),
-  probed('refuses-when-full', 'P9'),
-  probed('restored-copy', 'P5'),
+  probed('members-only', 'non-members are rejected', 'P6'),
+  probed('no-forgery', 'no forged record is merged', 'P6'),
+  probed('starts-without-p2p', 'a node whose P2P fails to start says so, and serves', 'P4'),
+  probed('newcomer-waits', 'a newcomer is not ready, and denies no key, before it has the data', 'P9'),
+  probed('refuses-when-full', 'a node with a full disk refuses writes', 'P9'),
+  probed('restored-copy', 'a restored node replaces no write that it has forgotten', 'P5'),
 ];
 
-function probed(name: Probe['check'], promise: PromiseId): Checker {
+function probed(name: Probe['check'], claim: string, promise: PromiseId): Checker {
   return {
     name,
-    claim: say(`claim.${name}`),
+    claim,
     promises: [promise],
     needsRealNodes: true,
     begin: () => {
@@ -35,9 +34,9 @@ function probed(name: Probe['check'], promise: PromiseId): Checker {
           return sometimes(
             judged(
               wrong.map((probe) => ({ what: inWords(probe), at: probe.at, node: probe.node })),
-              say('probe.count', { count: probes.length }),
+              `${probes.length} probes`,
             ),
-            [probes.some(({ isControl }) => isControl !== true), say('probe.none')],
+            [probes.some(({ isControl }) => isControl !== true), 'no probe was made'],
             ...unexpected.slice(0, 10).map((probe) => [false, inWords(probe)] as const),
           );
         },
@@ -48,6 +47,6 @@ function probed(name: Probe['check'], promise: PromiseId): Checker {
 
 function inWords({ node, what, wanted, found }: Probe) {
   return found === null
-    ? say('probe.unanswered', { node, what })
-    : say('probe.wrong', { node, what, found, wanted: wanted.join(' / ') });
+    ? `${node}, ${what}: no answer`
+    : `${node}, ${what}: ${found} instead of ${wanted.join(' / ')}`;
 }

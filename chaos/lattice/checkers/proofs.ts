@@ -6,12 +6,11 @@ import { verifyDocument } from '../../../node/protocol/state/proof/proof-documen
 import type { NodeId } from '../../../node/protocol/ids.ts';
 import { judged, sometimes, type Checker, type Violation } from '../../checkers/checker.ts';
 import { jsonOrText } from '../../kernel/json.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { labelOf } from '../keys.ts';
 
 export const proofs: Checker = {
   name: 'proofs',
-  claim: say('claim.proofs'),
+  claim: 'every proof verifies offline, and proves the answer',
   promises: ['P8'],
   begin: () => {
     const asked = new Map<number, string>();
@@ -28,14 +27,20 @@ export const proofs: Checker = {
         const labels = records.map(({ value }) => (value === null ? null : labelOf(jsonOrText(value))));
         if (proven.ok && proven.key === key && textOf(labels) === textOf(found.values))
           counts[typeof labels[0] === 'string' ? 'present' : 'absent'] += 1;
-        else if (proven.ok) violations.push({ what: say('proofs.other', { node, key }), at, node });
-        else violations.push({ what: say('proofs.invalid', { node, key, reason: proven.reason }), at, node });
+        else if (proven.ok)
+          violations.push({ what: `the proof of ${key} from ${node} does not prove its answer`, at, node });
+        else
+          violations.push({
+            what: `the proof of ${key} from ${node} is invalid: ${proven.reason}`,
+            at,
+            node,
+          });
       },
       verdict: () =>
         sometimes(
-          judged(violations, say('proofs.verified', counts)),
-          [counts.present > 0, say('trial.presence')],
-          [counts.absent > 0, say('trial.absence')],
+          judged(violations, `${counts.present} proofs of presence and ${counts.absent} of absence verified`),
+          [counts.present > 0, 'a proof of presence'],
+          [counts.absent > 0, 'a proof of absence'],
         ),
     };
   },

@@ -2,31 +2,26 @@
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Finding } from '../../checkers/checker.ts';
 import type { LineOf } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
 
 type Traffic = LineOf<'traffic'>;
 
 /** P3: a large value leaves a node over the lung that its `sync_mode` names. */
 export const modeTraffic: Checker = {
   name: 'mode-traffic',
-  claim: say('claim.mode-traffic'),
+  claim: 'writes leave a node on the port that its sync_mode names',
   promises: ['P3'],
   begin: ofTraffic((lines) =>
     judged(
       lines
         .filter((line) => line.captured !== null && !isOnNamedLung(line))
         .map(({ node, at, mode, valueBytes, captured }) => ({
-          what: say('mode-traffic.other', {
-            node,
-            mode,
-            valueBytes,
-            p2p: captured?.p2p ?? 0,
-            http: captured?.http ?? 0,
-          }),
+          what:
+            `${node} reported ${mode}, but sent ${captured?.p2p ?? 0} bytes over P2P and ` +
+            `${captured?.http ?? 0} over HTTP for ${valueBytes}`,
           at,
           node,
         })),
-      say('traffic.captured', countsOf(lines)),
+      summaryOf(lines),
     ),
   ),
 };
@@ -34,18 +29,22 @@ export const modeTraffic: Checker = {
 /** P10: that traffic shows no key, value, root or node id, and uses no keystream twice. */
 export const privateTraffic: Checker = {
   name: 'private-traffic',
-  claim: say('claim.private-traffic'),
+  claim: 'traffic between members shows no key, value, root or node id',
   promises: ['P10'],
   needsRealNodes: true,
   begin: ofTraffic((lines) =>
     judged(
       lines.flatMap(({ node, at, captured }) =>
         [
-          ...(captured?.readable ?? []).map((found) => say('private-traffic.readable', { node, ...found })),
-          ...(captured?.repeatsKeystream === true ? [say('private-traffic.keystream', { node })] : []),
+          ...(captured?.readable ?? []).map(
+            (found) => `${node} sent ${found.text} in clear text over ${found.lung}`,
+          ),
+          ...(captured?.repeatsKeystream === true
+            ? [`${node} encrypted two HTTP messages with the same keystream`]
+            : []),
         ].map((what) => ({ what, at, node })),
       ),
-      say('traffic.captured', countsOf(lines)),
+      summaryOf(lines),
     ),
   ),
 };
@@ -66,11 +65,16 @@ function ofTraffic(judge: (lines: readonly Traffic[]) => Finding): Checker['begi
           lines.some((one) => one.mode === mode && one.captured !== null);
         return sometimes(
           judge(lines),
-          ...[...modes].map((mode) => [isCaptured(mode), say('traffic.none', { mode })] as const),
+          ...[...modes].map((mode) => [isCaptured(mode), `no complete capture in mode ${mode}`] as const),
         );
       },
     };
   };
+}
+
+function summaryOf(lines: readonly Traffic[]): string {
+  const { p2p, http } = countsOf(lines);
+  return `${p2p} captures in mode P2P, ${http} in mode HTTP`;
 }
 
 function countsOf(lines: readonly Traffic[]): { readonly p2p: number; readonly http: number } {

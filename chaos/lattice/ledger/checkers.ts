@@ -8,8 +8,6 @@ import { cutsLink, FaultWindows } from '../../checkers/windows.ts';
 import type { FaultWindow } from '../../checkers/windows.ts';
 import { homeOf, type Payment } from '../../history/ledger-lines.ts';
 import type { HistoryLine, LineOf } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
 import { Reachability } from '../reachability.ts';
 
 /** A client pays five times a second, so this is generous. */
@@ -90,7 +88,7 @@ class Payments {
     } else if (summaryOf(decided) !== summaryOf(payment))
       keep(
         this.contradictions,
-        say('ledger.two-outcomes', { id, first: summaryOf(decided), later: summaryOf(payment) }),
+        `${id} was first ${summaryOf(decided)}, and later ${summaryOf(payment)}`,
         payment,
       );
     else if (site !== decided.site && purpose === undefined) this.counts.repeatedElsewhere += 1;
@@ -102,28 +100,34 @@ class Payments {
     if (line.isFinal === true) this.finalBalances.set(line.site, line);
     for (const [account, balance, share] of line.accounts)
       if (Math.min(balance, share) < 0)
-        keep(this.negative, say('ledger.negative', { account, amount: Math.min(balance, share) }), line);
+        keep(this.negative, `${account} has a balance or share of ${Math.min(balance, share)}`, line);
     const [found = 0, issued = 0] = [line.accounts, this.genesis?.issued ?? []].map((accounts) =>
       accounts.reduce((sum, [, amount]) => sum + amount, 0),
     );
-    if (found !== issued) keep(this.wrongSums, say('ledger.wrong-sum', { found, issued }), line);
+    if (found !== issued)
+      keep(this.wrongSums, `the balances add up to ${found}, but ${issued} were issued`, line);
   }
 }
 
 export const LEDGER_CHECKERS: readonly Checker[] = [
-  checker('no-overdraft', noOverdraft),
-  checker('one-outcome', oneOutcome),
-  checker('money-kept', moneyKept),
-  checker('payments-go-on', paymentsGoOn),
+  checker('no-overdraft', 'no balance of the ledger is ever below zero', noOverdraft),
+  checker('one-outcome', 'a transfer id has one outcome, at every site and time', oneOutcome),
+  checker('money-kept', 'every site has each settled transfer exactly once, and no other money', moneyKept),
+  checker(
+    'payments-go-on',
+    'both sides of a cut settle payments, and nothing is pending after the heal',
+    paymentsGoOn,
+  ),
 ];
 
 function checker(
-  name: 'no-overdraft' | 'one-outcome' | 'money-kept' | 'payments-go-on',
+  name: string,
+  claim: string,
   judge: (payments: Payments, reachability: Reachability) => Finding,
 ): Checker {
   return {
     name,
-    claim: say(`claim.${name}`),
+    claim,
     begin: (_nodes, share) => {
       const [payments, reachability] = [share(Payments), share(Reachability)];
       return { take: () => undefined, verdict: () => judge(payments, reachability) };
@@ -147,13 +151,17 @@ function noOverdraft({ genesis, ids, settled, negative, counts }: Payments): Fin
     const amount = (balances.get(account) ?? 0) + by;
     balances.set(account, amount);
     if (amount < 0 && by < 0)
-      keep(violations, say('ledger.overspent', { id: payment.id, account, amount }), payment);
+      keep(violations, `${payment.id} was settled, which leaves ${account} with ${amount} at most`, payment);
   }
   const numbers = { settled: settled.length, rejected: counts.rejected, reports: counts.reports };
   return sometimes(
-    judged(violations, say('ledger.counts', numbers), numbers),
-    [settled.length > 0 && counts.reports > 0, say('ledger.none-settled')],
-    [counts.rejected > 0, say('ledger.none-rejected')],
+    judged(
+      violations,
+      `${numbers.settled} settled and ${numbers.rejected} rejected transfers, ${numbers.reports} reports of balances`,
+      numbers,
+    ),
+    [settled.length > 0 && counts.reports > 0, 'no transfer was settled, or no balance was read'],
+    [counts.rejected > 0, 'no transfer was rejected for lack of funds'],
   );
 }
 
@@ -162,12 +170,16 @@ function oneOutcome({ ids, contradictions, counts }: Payments): Finding {
   for (const [id, { contents, decided, refused }] of ids)
     for (const [content, answer] of refused)
       if (refused.size === contents.size || (decided !== undefined && contentOf(decided) === content))
-        keep(violations, say('ledger.refused-own', { id }), answer);
+        keep(violations, `${id} was refused as a reused id, although no other content had it`, answer);
   const numbers = { ids: ids.size, repeated: counts.repeatedElsewhere, reused: counts.reused };
   return sometimes(
-    judged(violations, say('ledger.ids', numbers), numbers),
-    [counts.repeatedElsewhere > 0, say('ledger.none-repeated')],
-    [counts.reused > 0, say('ledger.none-reused')],
+    judged(
+      violations,
+      `${numbers.ids} ids, ${numbers.repeated} repeats at another site, ${numbers.reused} refusals of other content`,
+      numbers,
+    ),
+    [counts.repeatedElsewhere > 0, 'no id was repeated at another site'],
+    [counts.reused > 0, 'no id was sent with other content'],
   );
 }
 
@@ -190,22 +202,25 @@ function moneyKept(payments: Payments): Finding {
       )
         expected.set(from, (expected.get(from) ?? 0) - amount).set(to, (expected.get(to) ?? 0) + amount);
       else if (!payments.isExcused(homeOf(id)) || entry !== lastEntries.get(homeOf(id)))
-        keep(violations, say('ledger.lost', { id }), report);
+        keep(violations, `${id} was settled, but this site does not confirm that in the end`, report);
     }
     const reported = new Map(report.accounts.map(([account, balance]) => [account, balance]));
     for (const [account, wanted] of expected)
       if (reported.get(account) !== wanted)
         keep(
           violations,
-          say('ledger.wrong-balance', { account, found: reported.get(account) ?? '–', wanted }),
+          `${account} ends with ${reported.get(account) ?? '–'}, but the settled transfers give ${wanted}`,
           report,
         );
   }
   const unread = (genesis?.witnesses ?? []).map(([site]) => site).filter((site) => !finalBalances.has(site));
   return sometimes(
-    judged(violations, say('ledger.kept', { settled: settled.length, sites: finalBalances.size })),
-    [settled.length > 0, say('ledger.none-settled')],
-    [unread.length === 0, say('checked.unread', { nodes: unread.join(', ') })],
+    judged(
+      violations,
+      `${settled.length} settled transfers explain the last balances of ${finalBalances.size} sites`,
+    ),
+    [settled.length > 0, 'no transfer was settled, or no balance was read'],
+    [unread.length === 0, `no final read of ${unread.join(', ')}`],
   );
 }
 
@@ -217,14 +232,18 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
   for (const [id, { finals }] of ids)
     for (const last of [...finals.values()].flat())
       if (!hasOutcome(last) && last.outcome !== 'id-reused' && !payments.isExcused(homeOf(id)))
-        keep(violations, say('ledger.pending', { id }), last);
+        keep(violations, `${id} has no outcome in the end`, last);
   for (const payment of wholeBalances)
     if (payment.outcome !== 'settled')
-      keep(violations, say('ledger.whole-refused', { id: payment.id, outcome: payment.outcome }), payment);
+      keep(
+        violations,
+        `${payment.id} spends a whole balance while all sites are connected, and is ${payment.outcome}`,
+        payment,
+      );
   violations.push(...wrongRejections(payments));
   for (const [site, last] of finalBalances)
     if (last.status !== 'serving' && !payments.isExcused(site))
-      keep(violations, say('ledger.stopped', { status: last.status }), last);
+      keep(violations, `the site ends as ${last.status}`, last);
 
   let [cuts, gapMs] = [0, 0];
   for (const cut of lonePartitions(payments)) {
@@ -244,17 +263,27 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
       const times = [cut.completeAt, ...own.map(({ at }) => at), cut.liftingAt];
       const ms = Math.round(times.reduce((most, at, i) => Math.max(most, at - (times[i - 1] ?? at)), 0));
       gapMs = Math.max(gapMs, ms);
-      if (ms > GAP_LIMIT_MS) keep(violations, say('ledger.gap', { ms }), { at: cut.completeAt, site });
+      if (ms > GAP_LIMIT_MS)
+        keep(violations, `the site settled nothing for ${ms} ms of a cut`, { at: cut.completeAt, site });
     }
     if (judgedSites === sites.length && !situation.readersOf(first).includes(other)) cuts += 1;
   }
   return sometimes(
-    judged(violations, say(hasFork ? 'ledger.went-on-forked' : 'ledger.went-on', { cuts, gapMs }), {
-      cuts,
-      gapMs,
-    }),
-    [cuts > 0, say('ledger.no-cut')],
-    [finalBalances.size === sites.length && (hasFork || wholeBalances.length > 0), say('ledger.unfinished')],
+    judged(
+      violations,
+      hasFork
+        ? `A SITE STOPPED AT A FORK; cuts: ${cuts}; longest time without a settlement: ${gapMs} ms`
+        : `cuts between the sites: ${cuts}; longest time without a settlement: ${gapMs} ms`,
+      {
+        cuts,
+        gapMs,
+      },
+    ),
+    [cuts > 0, 'no cut separated the sites for long enough, without another fault'],
+    [
+      finalBalances.size === sites.length && (hasFork || wholeBalances.length > 0),
+      'the last questions were not asked at every site',
+    ],
   );
 }
 
@@ -271,7 +300,7 @@ function wrongRejections({ genesis, ids }: Payments): readonly Violation[] {
   for (const { from, amount } of decided) left.set(from, (left.get(from) ?? 0) - amount);
   for (const payment of decided)
     if (payment.outcome !== 'settled' && (left.get(payment.from) ?? 0) >= 0)
-      keep(violations, say('ledger.wrongly-rejected', { id: payment.id }), payment);
+      keep(violations, `${payment.id} was rejected, although its site had the money`, payment);
   return violations;
 }
 
@@ -304,6 +333,6 @@ function summaryOf(payment: Payment): string {
   return `${contentOf(payment)} ${payment.outcome}${payment.entry === undefined ? '' : ` #${payment.entry}`}`;
 }
 
-function keep(violations: Violation[], what: Localized, { at, site }: { at: number; site: string }): void {
+function keep(violations: Violation[], what: string, { at, site }: { at: number; site: string }): void {
   if (violations.length < VIOLATIONS_KEPT) violations.push({ what, at, node: `ledger-${site}` });
 }

@@ -5,7 +5,6 @@
  */
 import { homeOf, type Payment } from '../../history/ledger-lines.ts';
 import { jsonOrText } from '../../kernel/json.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import { oneOf, shuffled } from '../../kernel/seeded.ts';
 import type { Hold } from '../../nemesis/driver.ts';
@@ -51,7 +50,7 @@ export class Payers {
   static async start(stage: Stage, program?: string): Promise<Payers> {
     const { cluster, history, signal } = stage;
     if (cluster.backend === 'simulated' || cluster.nodes.length < Object.values(TWO_SITES).flat().length)
-      throw new ScenarioUnsupportedError(say('ledger.unsupported'));
+      throw new ScenarioUnsupportedError('the ledger needs four real nodes');
     stage.progress('starting the ledger');
     const ledger = await Ledger.start({
       cluster,
@@ -103,8 +102,12 @@ export class Payers {
     const { time, signal } = this.#stage;
     if (await poll(isOver, { everyMs: 200, budgetMs: RECOVERY_LIMIT_MS, time, signal })) return;
     const sites = Array.from(this.#reports, ([site, { status }]) => `${site}: ${status}`);
-    const seen = say('ledger.seen', { pending: [...this.#pending].filter(isLate).length, sites });
-    throw new LimitExceededError(say('wait.ledger'), RECOVERY_LIMIT_MS, seen);
+    const seen = `pending: ${[...this.#pending].filter(isLate).length}; ${sites.join('; ')}`;
+    throw new LimitExceededError(
+      'every site of the ledger serves, and no earlier transfer is pending',
+      RECOVERY_LIMIT_MS,
+      seen,
+    );
   }
 
   /** Stops the clients. Each site then spends a whole balance, and is asked for every outcome and its balances. */
@@ -208,8 +211,8 @@ export class Payers {
     const { time, signal } = this.#stage;
     const balance = await poll(agreed, { everyMs: 100, budgetMs: ANSWER_WAIT_MS, time, signal });
     if (balance !== null) return balance;
-    const seen = say('ledger.balances', { balances: (await balances()).map(String) });
-    throw new LimitExceededError(say('wait.balance', { account }), ANSWER_WAIT_MS, seen);
+    const seen = `balances: ${(await balances()).map(String).join('; ')}`;
+    throw new LimitExceededError(`all sites report the same balance of ${account}`, ANSWER_WAIT_MS, seen);
   }
 
   #draw({ site }: LedgerProcess, from: string, to: string, amount: number): Transfer {

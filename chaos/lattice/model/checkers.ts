@@ -1,14 +1,13 @@
 /** One checker for each property. All of them ask the same model. */
 import { judged, sometimes } from '../../checkers/checker.ts';
 import type { Checker, Condition, Finding } from '../../checkers/checker.ts';
-import { say } from '../../kernel/messages/message.ts';
-import { PROPERTIES } from './properties.ts';
+import { PROPERTIES, TRIALS } from './properties.ts';
 import type { Property } from './properties.ts';
 import { StoreModel } from './store.ts';
 
 export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Property[]).map((name) => ({
   name,
-  claim: say(`claim.${name}`),
+  claim: PROPERTIES[name].claim,
   promises: PROPERTIES[name].promises,
   needsRealNodes: name === 'watch' || name === 'bad-input',
   begin: (_nodes, share) => {
@@ -20,15 +19,15 @@ export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Pr
 function findingOf(property: Property, model: StoreModel): Finding {
   const faults = model.judge();
   const counts = PROPERTIES[property].needs.map((trial) => [trial, model.trials.get(trial) ?? 0] as const);
-  const texts = counts.map(([trial, count]) => say('model.count', { what: say(`trial.${trial}`), count }));
+  const texts = counts.map(([trial, count]) => `${TRIALS[trial]} × ${count}`);
   const finding = sometimes(
     judged(
       model.violations.get(property) ?? [],
-      say('model.judged', { counts: texts }),
+      `judged: ${texts.join('; ')}`,
       property === 'lost-writes' ? { lost: model.lostKeys.size } : {},
     ),
-    ...counts.map(([trial, count]): Condition => [count > 0, say(`trial.${trial}`)]),
-    [model.unread.size === 0, say('checked.unread', { nodes: [...model.unread].join(', ') })],
+    ...counts.map(([trial, count]): Condition => [count > 0, TRIALS[trial]]),
+    [model.unread.size === 0, `no final read of ${[...model.unread].join(', ')}`],
   );
   const hasRestarts = property === 'lost-writes' && faults.hasRestarted(null, -Infinity, Infinity);
   return hasRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;

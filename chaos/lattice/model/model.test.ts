@@ -2,7 +2,6 @@ import { NODES, Story } from '../../../test/support/lab/story.ts';
 import type { End } from '../../../test/support/lab/story.ts';
 import { CheckerSet } from '../../checkers/checker.ts';
 import { isolate, oneWay } from '../../faults/grudges.ts';
-import { english } from '../../kernel/messages/message.ts';
 import { MODEL_CHECKERS } from './checkers.ts';
 
 const UNKNOWN: End = { type: 'info', reason: 'no answer' };
@@ -342,7 +341,7 @@ describe('the model of the store', () => {
 
   it('says which node had the write, and when', () => {
     const [result] = failed((s) => s.finish(END, {}, ['b']));
-    expect(result?.violations.map(({ what }) => english(what))).toEqual([
+    expect(result?.violations.map(({ what }) => what)).toEqual([
       'the final state of b lacks k = 1, which a had at 5 ms',
     ]);
   });

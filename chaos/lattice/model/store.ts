@@ -8,8 +8,6 @@ import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
 import type { Violation } from '../../checkers/checker.ts';
 import { FaultWindows } from '../../checkers/windows.ts';
 import type { FinalEntry, Found, HistoryLine, LineOf } from '../../history/line.ts';
-import { say } from '../../kernel/messages/message.ts';
-import type { Message } from '../../kernel/messages/message.ts';
 import { isEnd, Writes } from '../checkers/operations.ts';
 import type { End, Write } from '../checkers/operations.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../keys.ts';
@@ -101,7 +99,11 @@ export class StoreModel {
     const read = (via: Read['via'], key: string, { values, conflict }: Found): void => {
       this.#reads.push({ ...moment, key, via, values: values.filter((value) => value !== null) });
       if (conflict !== values.length > 1)
-        this.#object('conflicts-surfaced', say('model.flag', { key, node: end.node }), end);
+        this.#object(
+          'conflicts-surfaced',
+          `the field conflict of ${key} on ${end.node} does not match its siblings`,
+          end,
+        );
     };
     if (invoke.f === 'watch') this.#later.push((faults) => this.#judgeWatch(invoke, end, faults));
     if (end.type !== 'ok') return;
@@ -125,7 +127,11 @@ export class StoreModel {
   #judgeListing(range: readonly string[], listed: readonly string[], { node, at }: End): void {
     if (listed.length > PAGE_SIZE) this.#tried('pages');
     if (listed.join('\n') !== range.filter((key) => listed.includes(key)).join('\n'))
-      this.#object('listing', say('model.order', { node, keys: listed }), { node, at });
+      this.#object(
+        'listing',
+        `${node} lists keys twice, out of order or outside the range: ${listed.join('; ')}`,
+        { node, at },
+      );
     // One page shows one moment.
     if (range.length <= PAGE_SIZE)
       this.#later.push((faults) => {
@@ -144,7 +150,7 @@ export class StoreModel {
     if (missing !== undefined)
       this.#object(
         'batches',
-        say('model.half-batch', { node: place.node ?? '', key: there.key, other: missing.key }),
+        `${place.node ?? ''} has ${there.key}, but not ${missing.key} of the same batch`,
         place,
       );
   }
@@ -154,7 +160,7 @@ export class StoreModel {
     const { node, at } = end;
     if (faults.isDisturbed(node, openedAt, at)) return;
     if (end.type !== 'ok' || end.f !== 'watch')
-      return this.#object('watch', say('model.silent', { node, key: keys.at(-1) ?? '' }), end);
+      return this.#object('watch', `a watch on ${node} never had the write of ${keys.at(-1) ?? ''}`, end);
     for (const key of keys) {
       const writes = this.#modelOf(key).writes.filter(({ outcome }) => outcome !== 'fail');
       if (
@@ -166,7 +172,8 @@ export class StoreModel {
       const wanted = text(writes.map(({ value }) => value));
       const found = text(end.events.filter(([changed]) => changed === key).map(([, value]) => value));
       if (writes.length > 0) this.#tried('event');
-      if (found !== wanted) this.#object('watch', say('model.events', { node, key, found, wanted }), end);
+      if (found !== wanted)
+        this.#object('watch', `a watch on ${node} had [${found}] for ${key}, not [${wanted}]`, end);
     }
   }
 
@@ -186,7 +193,9 @@ export class StoreModel {
       if (!isRight)
         this.#object(
           property,
-          say(outcome === 'ok' ? 'model.accepted' : 'model.rejected', { node, key }),
+          outcome === 'ok'
+            ? `${node} accepted a write of ${key} that it had to refuse`
+            : `${node} refused a write of ${key} that it had to accept`,
           place,
         );
     };
@@ -196,10 +205,9 @@ export class StoreModel {
         (one) => one.node === node && one.at > invokedAt && one.at < invokedAt + DEATH_TOLD_MS,
       );
       if (outcome === 'fail') this.#tried('bad-input');
-      else if (status === 0 && hasCrashed)
-        this.#object('bad-input', say('model.crashed', { node, what: invalid }), place);
+      else if (status === 0 && hasCrashed) this.#object('bad-input', `${node} crashed on: ${invalid}`, place);
       else if (status > 0 && status <= 500 && !faults.isDisturbed(node, invokedAt, invokedAt))
-        this.#object('bad-input', say('model.bad-input', { node, status, what: invalid }), place);
+        this.#object('bad-input', `${node} answered ${status}, and no 4xx problem, to: ${invalid}`, place);
     } else if (outcome === 'ok') {
       if (call.w !== undefined) this.#judgeAcks(write, call.w, faults);
       if (value === null && call.prefix === undefined) judge(call.isBatch ? 'batches' : 'deletes', hadValue);
@@ -235,7 +243,11 @@ export class StoreModel {
     const count = Math.min(call.acks ?? 0, faults.reachOf(write, write.endedAt).size);
     this.#tried(w);
     if (count < faults.needOf(write))
-      this.#object('write-acks', say('model.acks', { node, key, w, count }), { node, at });
+      this.#object(
+        'write-acks',
+        `${node} acknowledged ${key} with w=${w}, but at most ${count} members had it`,
+        { node, at },
+      );
   }
 
   #takeFinal({ key, records, listed }: FinalEntry, place: LineOf<'entries'>): void {
@@ -246,14 +258,14 @@ export class StoreModel {
       isDeleted &&
       !this.#modelOf(key).writes.some(({ value, outcome }) => value === null && outcome !== 'fail')
     )
-      this.#object('no-invented-values', say('model.undeleted', { node: place.node, key }), place);
+      this.#object('no-invented-values', `${place.node} has a delete of ${key} that no client made`, place);
     const [winner, ...losers] = records.map(({ value }) => value);
     if (
       listed.some(
         ({ values: [first, ...rest] }) => losers.includes(first ?? null) && rest.includes(winner ?? null),
       )
     )
-      this.#object('conflicts-surfaced', say('model.winner', { node: place.node, key }), place);
+      this.#object('conflicts-surfaced', `${place.node} shows a sibling of ${key} as the winner`, place);
     this.#modelOf(key);
     this.#final.set(
       key,
@@ -277,10 +289,14 @@ export class StoreModel {
           this.#tried(isShown ? 'unexpired' : 'expired');
         const isOverdue = at > Math.max(dueAt, faults.endedAt) + EXPIRY_LIMIT_MS;
         if (isShown && isOverdue && !faults.hasWrongClock(write.invokedAt - CLOCK_AFTERMATH_MS, dueAt))
-          this.#object('expiry', say('model.overdue', { node, key, ms: Math.round(at - dueAt) }), {
-            node,
-            at,
-          });
+          this.#object(
+            'expiry',
+            `${node} still has ${key}, ${Math.round(at - dueAt)} ms after its time-to-live`,
+            {
+              node,
+              at,
+            },
+          );
       }
     }
     for (const batch of this.#batches)
@@ -293,11 +309,11 @@ export class StoreModel {
   #report(read: Read, anomaly: Anomaly | null, faults: Faults): void {
     if (anomaly === null) return;
     if (read.via === 'final' && 'evidence' in anomaly) this.lostKeys.add(read.key);
-    const what = say(`model.via-${read.via}`, { node: read.node, what: describe(read.key, anomaly) });
+    const what = `${READERS[read.via]} ${read.node} ${describe(read.key, anomaly)}`;
     this.#object(propertyOf(anomaly, read, faults), what, { node: read.node, at: read.endedAt });
   }
 
-  #object(property: Property, what: Message, { at, node }: Place): void {
+  #object(property: Property, what: string, { at, node }: Place): void {
     const violations = this.violations.get(property) ?? [];
     if (violations.length < VIOLATIONS_MAX)
       this.violations.set(property, [...violations, { what, at, node }]);
@@ -314,13 +330,16 @@ export class StoreModel {
   }
 }
 
-function describe(key: string, anomaly: Anomaly): Message {
-  if (anomaly.kind === 'invented') return say('model.invented', { key, value: anomaly.value });
-  if (anomaly.kind === 'refused') return say('model.refused', { key, value: anomaly.write.value ?? '' });
+const READERS = { get: 'a read on', list: 'a listing on', watch: 'a watch on', final: 'the final state of' };
+
+function describe(key: string, anomaly: Anomaly): string {
+  if (anomaly.kind === 'invented') return `has ${key} = ${anomaly.value}, which nobody wrote`;
+  if (anomaly.kind === 'refused') return `has ${key} = ${anomaly.write.value ?? ''}, whose write was refused`;
   const { write, node, endedAt } = anomaly.evidence;
-  const known = { key, node, ms: Math.round(endedAt) };
-  if (anomaly.kind === 'missing') return say('model.missing', { ...known, value: write.value ?? '' });
-  return say(write.value === null ? 'model.revived' : 'model.stale', { ...known, value: anomaly.value });
+  const ms = Math.round(endedAt);
+  if (anomaly.kind === 'missing') return `lacks ${key} = ${write.value ?? ''}, which ${node} had at ${ms} ms`;
+  const successor = write.value === null ? 'delete' : 'replacement';
+  return `has ${key} = ${anomaly.value}, although ${node} had its ${successor} at ${ms} ms`;
 }
 
 /** The most specific property that the anomaly breaks. */

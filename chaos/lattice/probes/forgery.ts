@@ -4,7 +4,6 @@
  */
 import { KeysResponse } from '../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
@@ -28,7 +27,7 @@ export const forgery: FaultProbe = async (play, member) => {
       const hasSeveral = async (): Promise<true | null> => ((await count('genuine')) ?? 0) > 2 || null;
       const found = await poll(hasSeveral, { everyMs: 100, budgetMs: 20_000, signal: play.signal });
       record({
-        what: say('no-forgery.genuine'),
+        what: 'has the genuine records of the forger',
         wanted: ['true'],
         found: String(found ?? false),
         isControl: true,
@@ -36,7 +35,7 @@ export const forgery: FaultProbe = async (play, member) => {
     },
     recovered: async () => {
       record({
-        what: say('no-forgery.forged'),
+        what: 'forged records',
         wanted: ['0'],
         found: (await count('forged'))?.toString() ?? null,
       });

@@ -1,6 +1,5 @@
 /** P9: a node whose disk is full refuses writes. It does not acknowledge more than its files can hold. */
 import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
 
@@ -14,7 +13,7 @@ export const fullDisk: FaultProbe = async (play, member) => ({
       const path = keyPath(`${TRIAL_KEYS}full/${member.node.name}/${i}`);
       found = (await ask(play, member, path, putOf('x'.repeat(WRITES.bytes)))).status;
     }
-    const what = say('refuses-when-full.write', WRITES);
+    const what = `the last of up to ${WRITES.count} writes of ${WRITES.bytes} bytes`;
     recorder(play, member, 'refuses-when-full')({ what, wanted: ['507'], found });
   },
 });

@@ -4,7 +4,6 @@
  */
 import { randomBytes } from 'node:crypto';
 import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
-import { say } from '../../kernel/messages/message.ts';
 import type { Play } from '../steps.ts';
 import { clusterKeyOf, dial } from '../wire.ts';
 import type { Member } from '../workloads/member.ts';
@@ -21,9 +20,9 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
   const record = recorder(play, victim, 'members-only');
   const right = lungKeysOf(await clusterKeyOf(cluster, from));
   const wrongKeys = [
-    [say('intruder.random-key'), lungKeysOf(randomBytes(32))],
-    [say('intruder.zero-key'), lungKeysOf(ZEROS)],
-    [say('intruder.zero-key'), { http: ZEROS, p2p: ZEROS }],
+    ['with a random key', lungKeysOf(randomBytes(32))],
+    ['with a key of zeros', lungKeysOf(ZEROS)],
+    ['with a key of zeros', { http: ZEROS, p2p: ZEROS }],
   ] as const;
 
   // The first byte is the kind of an encrypted request (protocol.md, "HTTP between members").
@@ -33,18 +32,14 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
   };
   for (const [how, kind, rest] of [
     ...wrongKeys.map(([key, { http }]) => [key, 1, noiseMessage1(http)] as const),
-    [say('intruder.forged-handshake'), 2, randomBytes(256)],
-    [say('intruder.invented-session'), 3, randomBytes(96)],
-    [
-      say('intruder.unencrypted'),
-      '{'.charCodeAt(0),
-      Buffer.from('"method":"GET","target":"/api/lattice/state"}'),
-    ],
+    ['with a forged end of a handshake', 2, randomBytes(256)],
+    ['in an invented session', 3, randomBytes(96)],
+    ['without encryption', '{'.charCodeAt(0), Buffer.from('"method":"GET","target":"/api/lattice/state"}')],
   ] as const)
-    record({ what: say('intruder.http', { how }), wanted: REJECTED, found: await post(kind, rest) });
-  const how = say('intruder.right-key');
+    record({ what: `encrypted HTTP ${how}`, wanted: REJECTED, found: await post(kind, rest) });
+  const how = 'with the cluster key';
   record({
-    what: say('intruder.http', { how }),
+    what: `encrypted HTTP ${how}`,
     wanted: ['200'],
     found: await post(1, noiseMessage1(right.http)),
     isControl: true,
@@ -58,16 +53,16 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
   };
   for (const [without, key, bytes] of [
     ...wrongKeys.map(([name, { p2p }]) => [name, p2p, undefined] as const),
-    [say('intruder.unencrypted'), null, undefined],
-    [say('intruder.public-network'), null, Buffer.concat([GREETING], NONCE_BYTES + GREETING.length)],
+    ['without encryption', null, undefined],
+    ['without the private network', null, Buffer.concat([GREETING], NONCE_BYTES + GREETING.length)],
   ] as const)
     record({
-      what: say('intruder.p2p', { how: without }),
+      what: `libp2p ${without}`,
       wanted: ['refused'],
       found: await greet(key, bytes),
     });
   record({
-    what: say('intruder.p2p', { how }),
+    what: `libp2p ${how}`,
     wanted: ['greeted'],
     found: await greet(right.p2p),
     isControl: true,
@@ -88,11 +83,11 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
     ] as const) {
       const { status } = await ask(play, victim, target, { ...init, headers });
       record({
-        what: say('intruder.no-token', { request: `${init.method} ${target}` }),
+        what: `${init.method} ${target} without the API token`,
         wanted: REJECTED,
         found: status,
       });
     }
   const { status } = await ask(play, victim, path, putOf(1));
-  record({ what: say('intruder.token'), wanted: ['200', '201'], found: status, isControl: true });
+  record({ what: 'a write with the API token', wanted: ['200', '201'], found: status, isControl: true });
 }

@@ -2,7 +2,6 @@
  * P9: a node that starts empty while clients write denies no key of the cluster, and is not ready before it has them.
  * It is watched from its start until it is ready.
  */
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import { ask, keyPath, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
@@ -23,10 +22,10 @@ export const newcomer: FaultProbe = async (play, member) => {
     const isReady = (await ask(play, member, '/ready')).status === '200';
     const found = await Promise.all(keys.map(async (key) => (await ask(play, member, keyPath(key))).status));
     if (!isReady && !found.includes('404')) return null;
-    const what = isReady ? 'newcomer.ready' : 'newcomer.not-ready';
+    const when = isReady ? 'when it is first ready' : 'before it is ready';
     for (const [i, key] of keys.entries())
       record({
-        what: say(what, { key }),
+        what: `${key} ${when}`,
         wanted: isReady ? ['200'] : ['200', '503'],
         found: found[i] ?? null,
       });
@@ -37,7 +36,12 @@ export const newcomer: FaultProbe = async (play, member) => {
     healed: async () => {
       if (reachability.at(history.now()).isIsolated(member.node.name)) {
         const { status } = await ask(play, member, '/ready');
-        record({ what: say('newcomer.isolated'), wanted: ['503'], found: status, isControl: true });
+        record({
+          what: '/ready while it is empty and cut off',
+          wanted: ['503'],
+          found: status,
+          isControl: true,
+        });
       }
       isOver = await look();
     },

@@ -1,5 +1,4 @@
 /** P4: a node whose libp2p cannot start says so in its log and its status, and serves (DESIGN, section 6). */
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import { limitMs } from '../budgets.ts';
 import { ask, recorder } from './probe.ts';
@@ -17,12 +16,12 @@ export const p2pStart: FaultProbe = async (play, member) => {
     return [
       { what: 'GET /ready', wanted: ['200'], found: ready },
       {
-        what: say('p2p-start.status'),
+        what: '`started` and `error` of its status',
         wanted: ['false p2p_listen_failed'],
         found: `${status?.started} ${status?.error}`,
       },
       ...LINES.map((line) => ({
-        what: say('p2p-start.log', { line }),
+        what: `its log has "${line}"`,
         wanted: ['true'],
         found: String(log.includes(line)),
       })),

@@ -6,7 +6,6 @@
  */
 import { EntryResponse } from '../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { poll } from '../../kernel/poll.ts';
 import type { Play } from '../steps.ts';
 import type { Member } from '../workloads/member.ts';
@@ -21,7 +20,7 @@ export const aroundBackup: FaultProbe = async (play, member) => {
 };
 
 export const afterRestore: FaultProbe = async (play, member) => {
-  const what = say('restored-copy.values', { node: member.node.name });
+  const what = `the values of the key that ${member.node.name} wrote`;
   const valuesOn = async (reader: Member): Promise<string | null> => {
     const { status, body } = await ask(play, reader, pathOf(member));
     const entry = EntryResponse.safeParse(body).data;

@@ -1,10 +1,9 @@
 /** Busy processes beside every node: forty in all, however many nodes there are. */
-import { say } from '../../kernel/messages/message.ts';
 import { scheduled } from '../../scenarios/scheduled.ts';
 
 export const busyMachine = scheduled({
   name: 'busy-machine',
-  says: say('scenario.busy-machine'),
+  says: 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',
   claims: { recovery: 30_000 },
   steps: ({ nodes }) => [
     {

@@ -1,6 +1,5 @@
 /** Random faults under the ledger's clients. Every second round is one that aims at the ledger. */
 import { split } from '../../faults/grudges.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { oneOf } from '../../kernel/seeded.ts';
 import { drawFaults } from '../../scenarios/draw.ts';
 import { scheduled } from '../../scenarios/scheduled.ts';
@@ -12,7 +11,7 @@ const CUT_MS_MIN = 6_000;
 
 export const ledgerRandom = scheduled({
   name: 'ledger-random',
-  says: say('scenario.ledger-random'),
+  says: "injects random faults for --duration, under the ledger's payers",
   claims: { ledger: true },
   settings: { clients: { facts: { writeEveryMs: 1_000, readEveryMs: 200 }, scriptEveryMs: 400 } },
   steps: (cast) =>

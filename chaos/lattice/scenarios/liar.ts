@@ -1,6 +1,5 @@
 /** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
-import { say } from '../../kernel/messages/message.ts';
 import { shuffled } from '../../kernel/seeded.ts';
 import { scheduled } from '../../scenarios/scheduled.ts';
 
@@ -9,7 +8,7 @@ const EACH_MS = 3_000;
 
 export const liar = scheduled({
   name: 'liar',
-  says: say('scenario.liar'),
+  says: 'one more member joins and lies in many ways: nothing is lost, and the others agree and serve',
   claims: { 'no-forgery': true },
   steps: ({ random }) => [
     {

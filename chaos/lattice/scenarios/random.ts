@@ -1,11 +1,10 @@
 /** Random faults drawn from a seed, for any duration, under many writes. */
-import { say } from '../../kernel/messages/message.ts';
 import { drawFaults } from '../../scenarios/draw.ts';
 import { scheduled } from '../../scenarios/scheduled.ts';
 
 export const random = scheduled({
   name: 'random',
-  says: say('scenario.random'),
+  says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
   settings: {
     /** 10 bulk entries and 25 single writes a second on five nodes: 40,000 keys in twenty minutes */
     clients: {

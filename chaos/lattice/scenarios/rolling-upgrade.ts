@@ -1,5 +1,4 @@
 /** The steps of `rolling-restart`, in a cluster that starts from an image that the user names. */
-import { say } from '../../kernel/messages/message.ts';
 import { ScenarioUnsupportedError } from '../../nemesis/lab.ts';
 import type { Scenario } from '../../scenarios/scenario.ts';
 import { scheduled } from '../../scenarios/scheduled.ts';
@@ -8,9 +7,9 @@ import { scheduled } from '../../scenarios/scheduled.ts';
 export function rollingUpgrade(from: string | null): Scenario {
   return scheduled({
     name: 'rolling-upgrade',
-    says: say('scenario.rolling-upgrade'),
+    says: 'starts another image (--from) and upgrades node by node while clients write: nothing is lost',
     steps: ({ nodes }) => {
-      if (from === null) throw new ScenarioUnsupportedError(say('unsupported.no-image'));
+      if (from === null) throw new ScenarioUnsupportedError('an upgrade needs the name of another image');
       return nodes.map((node, i) => ({
         spec: { kind: 'upgrade', nodes: [node], from },
         at: 2_000 + i * 6_000,

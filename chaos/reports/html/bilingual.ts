@@ -1,6 +1,6 @@
 /** Texts in both languages. A report contains both, and the page shows one of them. */
-import { inWords } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
+import { inPortuguese } from '../translation.ts';
+import type { Translations } from '../translation.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 
@@ -13,17 +13,15 @@ export function svgBoth(en: string, pt: string): Markup {
   return html`<tspan lang="en">${en}</tspan><tspan lang="pt-BR">${pt}</tspan>`;
 }
 
-export function said(localized: Localized): Markup {
-  const [en, pt] = [inWords(localized, 'en'), inWords(localized, 'pt')];
+/** A text and its translation, if it has one. */
+export function said(en: string, translations: Translations): Markup {
+  const pt = inPortuguese(en, translations);
   return en === pt ? html`${en}` : both(en, pt);
 }
 
 /** Inside an SVG. @param lettersMax longer texts are cut */
-export function svgSaid(localized: Localized, lettersMax = Infinity): Markup {
-  const [en, pt] = [
-    inWords(localized, 'en').slice(0, lettersMax),
-    inWords(localized, 'pt').slice(0, lettersMax),
-  ];
+export function svgSaid(text: string, lettersMax = Infinity): Markup {
+  const [en, pt] = [text.slice(0, lettersMax), inPortuguese(text).slice(0, lettersMax)];
   return en === pt ? html`${en}` : svgBoth(en, pt);
 }
 

@@ -2,13 +2,14 @@
 import path from 'node:path';
 import { remarksOf, tablesOf, totalOf } from '../gate.ts';
 import type { Cell, Gate, Table } from '../gate.ts';
+import type { Translations } from '../translation.ts';
 import { both, said, VERDICT_WORDS } from './bilingual.ts';
 import { environmentFacts } from './environment.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { LANGUAGES, renderPage } from './page.ts';
 
-export function renderGateReport(gate: Gate): string {
+export function renderGateReport(gate: Gate, translations: Translations = {}): string {
   const { verdict, target = 'Aethel Lattice', startedAt, gateId, environment } = gate.results;
   return renderPage(
     `gate: ${verdict}`,
@@ -23,11 +24,11 @@ export function renderGateReport(gate: Gate): string {
       <div class="verdict v-${verdict}">
         <strong>${VERDICT_WORDS[verdict]}</strong>
         <div>
-          ${said(totalOf(gate))}.
-          ${remarksOf(gate).map((remark) => html`<div class="t-unsure">${said(remark)}</div>`)}
+          ${said(totalOf(gate), translations)}.
+          ${remarksOf(gate).map((remark) => html`<div class="t-unsure">${said(remark, translations)}</div>`)}
         </div>
       </div>
-      ${tablesOf(gate).map(section)}
+      ${tablesOf(gate).map((table) => section(table, translations))}
       <section>
         <h2>${both('Environment', 'Ambiente')}</h2>
         <dl class="facts">${environmentFacts(environment)}</dl>
@@ -35,21 +36,23 @@ export function renderGateReport(gate: Gate): string {
   );
 }
 
-function section({ title, note, head, rows }: Table): Markup {
+function section({ title, note, head, rows }: Table, translations: Translations): Markup {
   const kinds = head.map(({ means }) => (means === undefined ? '' : 'property'));
   const heading = ({ text, means }: Cell, i: number): Markup =>
     html`<th class="${kinds[i] ?? ''}">
-      ${said(text)}${means === undefined ? null : html`<small>${said(means)}</small>`}
+      ${said(text, translations)}${means === undefined ? null : html`<small>${said(means, translations)}</small>`}
     </th>`;
   const cell = ({ text, tone, run }: Cell, i: number): Markup => {
     const link =
       run &&
-      html`<a href="${encodeURIComponent(path.basename(run.directory))}/report.html">${said(text)}</a>`;
-    return html`<td class="${kinds[i] ?? ''} t-${tone ?? 'none'}">${link ?? said(text)}</td>`;
+      html`<a href="${encodeURIComponent(path.basename(run.directory))}/report.html"
+        >${said(text, translations)}</a
+      >`;
+    return html`<td class="${kinds[i] ?? ''} t-${tone ?? 'none'}">${link ?? said(text, translations)}</td>`;
   };
   return html`<section class="long gate">
-    <h2>${said(title)}</h2>
-    ${note === undefined ? null : html`<p class="note">${said(note)}</p>`}
+    <h2>${said(title, translations)}</h2>
+    ${note === undefined ? null : html`<p class="note">${said(note, translations)}</p>`}
     <div class="wide">
       <table>
         <thead>

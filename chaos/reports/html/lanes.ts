@@ -3,10 +3,9 @@
  * acknowledged write, whose height shows how long the write took to be readable on all nodes. Faults are bands over the
  * lanes they strike.
  */
-import { english, inWords } from '../../kernel/messages/message.ts';
-import type { Localized } from '../../kernel/messages/message.ts';
 import { valueAt } from '../timeline.ts';
 import type { Band, Change, Lane, LaneMode, Mark, Timeline, Write } from '../timeline.ts';
+import { inPortuguese } from '../translation.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { clockOf, round, scaleOf, ticksOf } from './scale.ts';
@@ -210,19 +209,19 @@ function renderBands(timeline: Timeline, lanes: readonly Lane[], scale: Scale): 
   });
 }
 
-function bandLabel(label: Localized, x: number, y: number): Markup {
+function bandLabel(label: string, x: number, y: number): Markup {
   const left = round(Math.min(x + 5, RIGHT - 6 * lettersOf(label)));
   return html`<text x="${left}" y="${y}">${svgSaid(label)}</text>`;
 }
 
 function titleOf({ label, from, to, nodes }: Band): string {
   const until = to === null ? '…' : clockOf(to);
-  return `${english(label)}${nodes.length === 0 ? '' : `: ${nodes.join(', ')}`} (${clockOf(from)} – ${until})`;
+  return `${label}${nodes.length === 0 ? '' : `: ${nodes.join(', ')}`} (${clockOf(from)} – ${until})`;
 }
 
 /** The label's length in the language in which it is longer. */
-function lettersOf(label: Localized): number {
-  return Math.max(inWords(label, 'en').length, inWords(label, 'pt').length);
+function lettersOf(label: string): number {
+  return Math.max(label.length, inPortuguese(label).length);
 }
 
 function renderMarks(marks: readonly Mark[], scale: Scale, bottom: number): readonly Markup[] {
@@ -237,7 +236,7 @@ function renderMarks(marks: readonly Mark[], scale: Scale, bottom: number): read
     ends[row] = x + half;
     const middle = round(Math.min(Math.max(x, LEFT + half), RIGHT - half));
     return html`<g class="mark"
-      ><title>${node === '' ? english(label) : `${node}: ${english(label)}`}</title
+      ><title>${node === '' ? label : `${node}: ${label}`}</title
       ><line x1="${x}" x2="${x}" y1="${LABELS - 14}" y2="${bottom}" /><text
         x="${middle}"
         y="${ROWS[row] ?? 0}"

@@ -18,7 +18,7 @@ describe('report.html', () => {
   it('lets its own script run', () => {
     const text = renderReport({
       results: sampleResults(),
-      evidence: { version: 1, messages: [], proofs: [] },
+      evidence: { version: 1, proofs: [] },
       timeline: sampleTimeline(),
     });
     const script = /<script>([^]*?)<\/script>/.exec(text)?.[1] ?? '';
@@ -38,7 +38,7 @@ describe('report.html', () => {
     const exceptions = [{ checker: 'availability', reason: 'no node runs' }];
     const text = renderReport({
       results: { ...sampleResults(), target: 'shop', exceptions },
-      evidence: { version: 1, messages: [], proofs: [] },
+      evidence: { version: 1, proofs: [] },
       timeline: drawn.timeline(),
     });
     expect(text).toMatch(/class="m-ok".*class="m-info".*availability.*not checked.*no node runs/s);
@@ -53,7 +53,7 @@ describe('report.html', () => {
 
   it('leads from a violation to its moment', () => {
     expect(report()).toContain(
-      'data-at="2000"><span lang="en">node2 has a delete of fact/node1/00000001 that no client made</span>',
+      'data-at="2000">node2 has a delete of fact/node1/00000001 that no client made</button>',
     );
   });
 
@@ -91,16 +91,16 @@ describe('report.html', () => {
   it('is empty, not broken, where nothing happened', () => {
     const results = { ...sampleResults(), nodes: [], measurements: [], checks: [] };
     const timeline = { from: 0, to: 1, lanes: [], bands: [], marks: [], writes: [] };
-    expect(
-      renderReport({ results, evidence: { version: 1, messages: [], proofs: [] }, timeline }),
-    ).not.toMatch(/NaN|undefined|Infinity/);
+    expect(renderReport({ results, evidence: { version: 1, proofs: [] }, timeline })).not.toMatch(
+      /NaN|undefined|Infinity/,
+    );
   });
 });
 
 function report(): string {
   const text = renderReport({
     results: sampleResults(),
-    evidence: { version: 1, messages: [], proofs: sampleProofs() },
+    evidence: { version: 1, proofs: sampleProofs() },
     timeline: sampleTimeline(),
   });
   // White space between elements is layout of the source.
@@ -123,7 +123,7 @@ function hostileReport(text: string): string {
         ...one,
         claim: text,
         detail: text,
-        violations: [{ text, at: 5, node: text }],
+        violations: [{ what: text, at: 5, node: text }],
       })),
       cleanUp: { leftovers: [text], removed: 0 },
       environment: {
@@ -145,7 +145,6 @@ function hostileReport(text: string): string {
           checks: proof.evidence.checks.map((one) => ({ ...one, claim: text })),
         },
       })),
-      messages: [{ text, message: { code: text, params: { [text]: text } } }],
     },
     timeline: {
       ...timeline,

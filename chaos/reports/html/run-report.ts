@@ -1,9 +1,9 @@
 /** report.html: the verdict of one run, then its timeline, then every measurement, claim and proof. */
-import { Phrasebook } from '../phrasebook.ts';
 import { isOfTarget } from '../results.ts';
 import type { EvidenceFile, Results } from '../results.ts';
 import { quantile } from '../../checkers/quantile.ts';
 import type { Timeline } from '../timeline.ts';
+import type { Translations } from '../translation.ts';
 import { renderEnvironment } from './environment.ts';
 import { renderLatencies } from './latencies.ts';
 import { LANES_MAX, renderLanes } from './lanes.ts';
@@ -17,29 +17,29 @@ export interface ReportOf {
   readonly results: Results;
   readonly evidence: EvidenceFile;
   readonly timeline: Timeline;
+  readonly translations?: Translations | undefined;
 }
 
 export function renderReport(report: ReportOf): string {
-  const { results, evidence, timeline } = report;
+  const { results, evidence, timeline, translations = {} } = report;
   const pictures = isOfTarget(results)
     ? answers(timeline)
     : html`${picture(timeline)} ${latencies(timeline)}`;
-  const book = new Phrasebook([...(results.messages ?? []), ...(evidence.messages ?? [])]);
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
-    html`${head(results, book)}${verdict(results, book)}${figures(report)}${pictures}
-    ${renderMeasurements(results, book)}${renderChecks(results, timeline, book)}
-    ${renderEvidence(evidence.proofs, book)}${renderEnvironment(results)}${guide()}`,
+    html`${head(results, translations)}${verdict(results)}${figures(report)}${pictures}
+    ${renderMeasurements(results, translations)}${renderChecks(results, timeline, translations)}
+    ${renderEvidence(evidence.proofs)}${renderEnvironment(results)}${guide()}`,
   );
 }
 
-function head(results: Results, book: Phrasebook): Markup {
+function head(results: Results, translations: Translations): Markup {
   const { scenario, says, backend, nodes, seed, rounds, startedAt, runId } = results;
   return html`<header class="top">
     <div>
       <div class="brand">Aethel Lattice · ${both('resilience report', 'relatório de resiliência')}</div>
       <h1>${scenario}</h1>
-      <p class="soft">${said(book.read(says))}</p>
+      <p class="soft">${said(says, translations)}</p>
       <p class="soft">
         ${nodes.length} ${BACKEND_WORDS[backend]} · ${both('seed', 'semente')}
         <code>${seed}</code>${rounds > 1 ? html` · ${rounds} ${both('rounds', 'rodadas')}` : null} ·
@@ -51,8 +51,8 @@ function head(results: Results, book: Phrasebook): Markup {
 }
 
 /** Violations are listed with their claims further down; here are only the other reasons. */
-function verdict({ verdict: word, reasons: all, checks }: Results, book: Phrasebook): Markup {
-  const told = new Set(checks.flatMap(({ violations }) => violations.map(({ text }) => text)));
+function verdict({ verdict: word, reasons: all, checks }: Results): Markup {
+  const told = new Set(checks.flatMap(({ violations }) => violations.map(({ what }) => what)));
   const reasons = all.filter((reason) => !told.has(reason));
   return html`<div class="verdict v-${word}">
     <strong>${VERDICT_WORDS[word]}</strong>
@@ -61,7 +61,7 @@ function verdict({ verdict: word, reasons: all, checks }: Results, book: Phraseb
         reasons.length === 0
           ? null
           : html`<ul>
-              ${reasons.slice(0, 12).map((reason) => html`<li>${said(book.read(reason))}</li>`)}
+              ${reasons.slice(0, 12).map((reason) => html`<li>${reason}</li>`)}
             </ul>`
       }
     </div>

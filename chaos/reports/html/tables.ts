@@ -1,10 +1,9 @@
 /** The tables of a report: measurements, claims, and the evidence of the faults. */
-import { say } from '../../kernel/messages/message.ts';
-import { locate } from '../locate.ts';
-import type { Phrasebook } from '../phrasebook.ts';
+import type { Violation } from '../../checkers/checker.ts';
 import { isOfTarget } from '../results.ts';
 import type { Proof, Results } from '../results.ts';
 import type { Timeline } from '../timeline.ts';
+import type { Translations } from '../translation.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { both, CHECK_WORDS, milliseconds, said } from './bilingual.ts';
@@ -21,7 +20,7 @@ const ABOUT_BUDGETS = html`<p class="note">
   )}
 </p>`;
 
-export function renderMeasurements(results: Results, book: Phrasebook): Markup | null {
+export function renderMeasurements(results: Results, translations: Translations): Markup | null {
   const { measurements: all, rounds } = results;
   if (all.length === 0) return null;
   const shown = all.slice(0, ROWS_MAX);
@@ -45,7 +44,7 @@ export function renderMeasurements(results: Results, book: Phrasebook): Markup |
             ({ what, ms, budgetMs, round }) =>
               html`<tr>
                 ${rounds > 1 ? html`<td>${round}</td>` : null}
-                <td>${said(book.read(what))}</td>
+                <td>${said(what, translations)}</td>
                 <td class="number">${milliseconds(ms)}</td>
                 <td class="number">${budgetMs === null ? null : `≤ ${milliseconds(budgetMs)}`}</td>
                 <td class="bar">${meter(ms, budgetMs)}</td>
@@ -87,7 +86,7 @@ const TONES = { pass: 't-good', fail: 't-bad', unknown: 't-unsure' } as const;
 export function renderChecks(
   { checks: all, exceptions = [] }: Results,
   timeline: Timeline,
-  book: Phrasebook,
+  translations: Translations,
 ): Markup {
   return html`<section class="long">
     <h2>${both('Claims', 'Afirmações')}</h2>
@@ -110,14 +109,14 @@ export function renderChecks(
           ${all.map(
             ({ claim, verdict: word, detail, violations, numbers = {} }) =>
               html`<tr>
-                <td>${said(book.read(claim))}</td>
+                <td>${said(claim, translations)}</td>
                 <td><span class="tag ${TONES[word]}">${CHECK_WORDS[word]}</span></td>
                 <td>
-                  ${said(book.read(detail))}${counted(numbers)}${
+                  ${detail}${counted(numbers)}${
                     violations.length === 0
                       ? null
                       : html`<ul class="violations">
-                          ${violations.map((one) => violation(one, timeline, book))}
+                          ${violations.map((one) => violation(one, timeline))}
                         </ul>`
                   }
                 </td>
@@ -128,7 +127,7 @@ export function renderChecks(
               html`<tr>
                 <td>${checker}</td>
                 <td><span class="tag ${TONES.unknown}">${both('not checked', 'não verificada')}</span></td>
-                <td>${said(book.read(reason))}</td>
+                <td>${reason}</td>
               </tr>`,
           )}
         </tbody>
@@ -137,7 +136,7 @@ export function renderChecks(
   </section>`;
 }
 
-/** The names are the same in both languages, and end in the unit. */
+/** The names end in the unit. */
 function counted(numbers: Readonly<Record<string, number>>): Markup | null {
   const all = Object.entries(numbers);
   if (all.length === 0) return null;
@@ -146,36 +145,30 @@ function counted(numbers: Readonly<Record<string, number>>): Markup | null {
   </div>`;
 }
 
-function violation(
-  { text, at: seenAt }: Results['checks'][number]['violations'][number],
-  timeline: Timeline,
-  book: Phrasebook,
-): Markup {
-  const what = book.read(text);
+function violation({ what, at: seenAt }: Violation, timeline: Timeline): Markup {
   // A lost write is detected at the end of the run, so jump to the time when it was made.
-  const at = locate(what, timeline) ?? seenAt;
-  if (at === null) return html`<li>${said(what)}</li>`;
-  return html`<li><button type="button" class="jump" data-at="${Math.round(at)}">${said(what)}</button></li>`;
+  const words = new Set(what.split(/[,:]? /));
+  const at = timeline.writes.find(({ key }) => words.has(key))?.ackedAt ?? seenAt;
+  if (at === null) return html`<li>${what}</li>`;
+  return html`<li><button type="button" class="jump" data-at="${Math.round(at)}">${what}</button></li>`;
 }
 
-export function renderEvidence(proofs: readonly Proof[], book: Phrasebook): Markup | null {
+export function renderEvidence(proofs: readonly Proof[]): Markup | null {
   if (proofs.length === 0) return null;
   const rows = proofs
     .slice(0, ROWS_MAX)
     .flatMap(({ what, at, evidence: { checks: all, dropped, droppedBytes } }) => [
       html`<tr>
         <td rowspan="${all.length + 1}">
-          <button type="button" class="jump plain" data-at="${Math.round(at)}">
-            ${said(book.read(what))}
-          </button>
+          <button type="button" class="jump plain" data-at="${Math.round(at)}">${what}</button>
         </td>
-        <td>${said(say('proof.dropped', { count: dropped, bytes: droppedBytes }))}</td>
+        <td>${dropped} packets or chunks dropped (${droppedBytes} bytes)</td>
         <td></td>
       </tr>`,
       ...all.map(
         ({ claim, holds }) =>
           html`<tr>
-            <td>${said(book.read(claim))}</td>
+            <td>${claim}</td>
             <td>
               <span class="tag ${holds ? 't-good' : 't-unsure'}"
                 >${holds ? both('yes', 'sim') : both('no', 'não')}</span

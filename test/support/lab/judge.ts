@@ -1,6 +1,5 @@
-/** One checker's finding on a made-up history, in English. */
+/** One checker's finding on a made-up history. */
 import type { HistoryLine } from '../../../chaos/history/line.ts';
-import { english } from '../../../chaos/kernel/messages/message.ts';
 import { CheckerSet } from '../../../chaos/checkers/checker.ts';
 import type { Checker, Finding } from '../../../chaos/checkers/checker.ts';
 
@@ -27,7 +26,7 @@ export function judge(
     verdict,
     ...(numbers !== undefined && { numbers }),
     ...(promises !== undefined && { promises }),
-    detail: english(detail),
-    violations: violations.map(({ what, at, node }) => ({ text: english(what), at, node })),
+    detail: detail,
+    violations: violations.map(({ what, at, node }) => ({ text: what, at, node })),
   };
 }

@@ -1,5 +1,4 @@
 /** A small finished run, one of everything, for the tests of the reports. */
-import { say } from '../../../chaos/kernel/messages/message.ts';
 import type { Proof, Results } from '../../../chaos/reports/results.ts';
 import type { Timeline } from '../../../chaos/reports/timeline.ts';
 
@@ -17,6 +16,7 @@ export function sampleResults(): Results {
     tookMs: 15_000,
     verdict: 'fail',
     reasons: ['no acknowledged write is lost: 1 against it; 40 acknowledged'],
+    unproven: null,
     writes: { ok: 40, fail: 1, info: 2 },
     measurements: [
       { what: 'P2P dropped → sync_mode HTTP', from: 5_000, ms: 989, budgetMs: 1_500, round: 1 },
@@ -31,7 +31,7 @@ export function sampleResults(): Results {
         detail: '1 against it; 40 acknowledged',
         violations: [
           {
-            text: 'node2 has a delete of fact/node1/00000001 that no client made',
+            what: 'node2 has a delete of fact/node1/00000001 that no client made',
             at: 12_000,
             node: 'node2',
           },
@@ -55,13 +55,6 @@ export function sampleResults(): Results {
     troubles: [],
     interrupted: false,
     cleanUp: { leftovers: [], removed: 3 },
-    messages: [
-      { text: 'no acknowledged write is lost', message: say('claim.lost-writes') },
-      {
-        text: 'node2 has a delete of fact/node1/00000001 that no client made',
-        message: say('model.undeleted', { key: 'fact/node1/00000001', node: 'node2' }),
-      },
-    ],
     environment: {
       commit: '0123456789abcdef0123456789abcdef01234567',
       dirty: false,

@@ -1,5 +1,6 @@
 # The disk of one node is full.
 name: disk-full
+hypothesis: 'fills the disk of one node: it keeps every write that it acknowledged, and recovers'
 steps:
   - { disk-full: first, at: 500ms, for: 6s }
 claims: { refuses-when-full: true }

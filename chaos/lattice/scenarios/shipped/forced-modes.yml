@@ -1,5 +1,6 @@
 # An operator chooses the lung of three nodes. Then nodes lose their last lung.
 name: forced-modes
+hypothesis: 'forces lungs, then cuts the last lung of a node: each reports its mode, and writes use it'
 steps:
   - { force: first, mode: HTTP, at: 0ms, for: 2s }
   - { force: second, mode: HTTP, at: 200ms, for: 1500ms }

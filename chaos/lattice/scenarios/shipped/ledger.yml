@@ -1,5 +1,6 @@
 # The sites of the ledger are node1 with node2, and node3 with node4. A step on the ledger names a node of its site.
 name: ledger
+hypothesis: 'payers overspend and repeat ids under a cut, kills, a cloned ledger and a restored node'
 steps:
   - { isolate: [node1, node2], after: 2s, for: 8s }
   - { clone-ledger: node1, after: 0ms, for: 5s }

@@ -1,5 +1,7 @@
 # Nodes come back with an old disk, or with an empty one. The driver writes with w=majority just before each wipe.
 name: lost-disk
+hypothesis: >-
+  restores a node from an old copy, and wipes two: w=majority holds, and newcomers wait for the data
 steps:
   - { backup: first, after: 0ms, for: 100ms }
   # The restored node cannot learn what it has forgotten.

@@ -1,5 +1,6 @@
 # The promise of the disk: a node is killed while it writes, and starts again with what it had.
 name: node-kill
+hypothesis: 'kills a node, then one that is cut off: the others continue, and no write is lost'
 # The budget for noticing the kill is 300 ms.
 status-every: 40ms
 steps:

@@ -1,5 +1,7 @@
 # Further ways to lose a lung. The nodes take turns, because P2P returns later to a node that keeps losing it.
 name: one-lung
+hypothesis: >-
+  cuts P2P everywhere, one way, by resets, across a restart and in bursts, then HTTP: the other lung carries
 steps:
   - { mesh: all, ports: [p2p], after: 0ms, for: 1500ms }
   # The node receives nothing, while its own packets arrive.

@@ -1,5 +1,8 @@
 # Some nodes reach each other only through others, or only over HTTP.
 name: partial-cuts
+hypothesis: >-
+  joins two halves by one node, forms a ring, then cuts P2P between halves: writes reach all nodes during the
+  cuts
 steps:
   - { bridge: first, after: 0ms, for: 2s }
   # Every node reaches a majority, but no two nodes reach the same one.

@@ -1,5 +1,6 @@
 # No node can get its writes back from another one.
 name: power-loss
+hypothesis: 'cuts the power of all nodes while clients write: every acknowledged write survives'
 steps:
   # A backup flushes the node's files, as the kernel would in time. A node that never flushes would otherwise lose its
   # whole store and refuse all reads, and no client would see which writes are missing.

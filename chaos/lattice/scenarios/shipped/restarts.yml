@@ -1,5 +1,7 @@
 # Nodes go away and come back with their data.
 name: restarts
+hypothesis: >-
+  stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost
 steps:
   - { stop: all, after: 0ms, for: 100ms }
   - { kill: others, after: 0ms, for: 1500ms }

@@ -1,0 +1,87 @@
+import { globSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
+import { adapterCheckersOf, OF_DATA } from '../checkers/adapter/index.ts';
+import { FAULT_LABELS } from '../faults/labels.ts';
+import { modeAfterCut, RECOVERY } from '../history/measures.ts';
+import { PromiseId } from '../kernel/promises.ts';
+import { Verdict } from '../kernel/verdict.ts';
+import { remarksOf, tablesOf, totalOf } from '../reports/gate.ts';
+import type { Attempt, Gate } from '../reports/gate.ts';
+import { PORTUGUESE } from '../reports/portuguese.ts';
+import { inPortuguese } from '../reports/translation.ts';
+import { checkersOf } from '../runner/judgement.ts';
+import { SCENARIOS } from './scenarios/index.ts';
+import { LATTICE } from './target.ts';
+
+const { translations = {}, properties } = LATTICE;
+const HYPOTHESES = Array.from(SCENARIOS.values(), ({ says }) => says);
+
+it('translates every claim and scenario of the lattice', () => {
+  const claims = Object.fromEntries(Object.keys(LATTICE.claims).map((name) => [name, true] as const));
+  const texts = [...checkersOf(LATTICE, { claims, exceptions: {} }).map(({ claim }) => claim), ...HYPOTHESES];
+  expect(texts.filter((text) => inPortuguese(text, translations) === text)).toEqual([]);
+});
+
+it("translates the claims of any target, and the faults' labels, without the lattice", () => {
+  const claims = [...OF_DATA, ...adapterCheckersOf({ availability: 1_000 })].map(({ claim }) => claim);
+  const texts = [...claims, ...Object.values(FAULT_LABELS)];
+  expect(texts.filter((text) => inPortuguese(text) === text)).toEqual([]);
+});
+
+it("translates every label of the gate's tables", () => {
+  const texts = [true, false]
+    .map(gateOf)
+    .flatMap((gate) => [
+      totalOf(gate),
+      ...remarksOf(gate),
+      ...tablesOf(gate).flatMap(({ title, note = [], head, rows }) =>
+        [title, note, ...[head, ...rows].flat().flatMap(({ text, means = [] }) => [text, means])].flat(),
+      ),
+    ]);
+  const labels = texts.filter((text) => /[a-z]{3}|[A-Z]{3}/.test(text));
+  expect(labels).toContain('a node cut off → sync_mode HTTP');
+  expect(labels.filter((text) => inPortuguese(text, translations) === text)).toEqual([]);
+});
+
+it('translates the parts of a text that vary', () => {
+  expect(inPortuguese('a node cut off → sync_mode HTTP', translations)).toBe(
+    'um nó isolado → sync_mode HTTP',
+  );
+});
+
+it('has no translation of a text that the lab does not have', () => {
+  const chaos = fileURLToPath(new URL('..', import.meta.url));
+  const files = globSync('**/*.ts', { cwd: chaos }).filter((file) => !/(portuguese|\.test)\.ts$/.test(file));
+  const source = [...files.map((file) => readFileSync(path.join(chaos, file), 'utf8')), ...HYPOTHESES].join();
+  const isUsed = (text: string): boolean => text.split(/ ?\{\w+\} ?/).every((part) => source.includes(part));
+  expect(Object.keys({ ...PORTUGUESE, ...translations }).filter((text) => !isUsed(text))).toEqual([]);
+});
+
+/** A gate with every verdict and every table. Its names and reasons are single letters, to tell them from labels. */
+function gateOf(isDecided: boolean): Gate {
+  const sample = sampleResults();
+  const check = { checker: 'c', claim: 'c', verdict: 'pass', detail: '', violations: [] } as const;
+  const results = {
+    ...sample,
+    scenario: 's',
+    checks: isDecided ? [{ ...check, promises: PromiseId.options }] : [],
+    measurements: [
+      { what: RECOVERY, from: 0, ms: null, budgetMs: null, round: 0 },
+      { what: modeAfterCut('node1', 'HTTP'), from: 0, ms: 1, budgetMs: 2, round: 0 },
+    ],
+  };
+  const run = { results, proofs: [], directory: '', breaks: ['c'], reasons: ['r'] };
+  const attempts = Verdict.options.map((verdict): Attempt => ({
+    ...run,
+    verdict,
+    isRepeated: verdict === 'inconclusive',
+  }));
+  return {
+    results: { ...sample, gateId: 'g', nodes: 3, runs: [], allowedSkips: [], notRun: ['s'] },
+    attempts,
+    properties: [...properties, 'x'],
+    directory: '',
+  };
+}

@@ -1,0 +1,137 @@
+/** The Portuguese of the lattice's promises, claims and scenarios, for its reports. */
+import type { Translations } from '../reports/translation.ts';
+
+export const TRANSLATIONS: Translations = {
+  // promises, and what the gate does not cover
+  'acknowledged writes survive': 'escritas confirmadas sobrevivem',
+  'the nodes converge': 'os nós convergem',
+  'the mode is honest': 'o modo é honesto',
+  'one lung is enough': 'um pulmão basta',
+  'no conflict is swallowed': 'nenhum conflito é ocultado',
+  'only members take part': 'só membros participam',
+  'bad input changes nothing': 'entrada inválida nada altera',
+  'a root means something': 'a raiz tem significado',
+  'stored data stays': 'os dados guardados ficam',
+  'traffic and reads are private': 'tráfego e leituras são privados',
+  'no scenario kills all nodes at the moment when a writer loses its disk':
+    'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
+  'only one member lies; no member is revoked (`chaos adversaries` does that)':
+    'só um membro mente; nenhum membro é revogado (`chaos adversaries` faz isso)',
+  'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge':
+    'sem atualização, mudança de escala, memória cheia, `aethel restore`, início com o disco cheio, ' +
+    'nem cópia anterior a um expurgo de tombstones',
+  'only the traffic between members is checked; closed reads and TLS of the API are not':
+    'só o tráfego entre membros é verificado; leituras fechadas e o TLS da API, não',
+
+  // claims
+  'every running node accepts reads and writes': 'todo nó ativo aceita leituras e escritas',
+  'bad input gets a 4xx problem and changes nothing':
+    'uma entrada inválida recebe um problema 4xx e não altera nada',
+  'a node writes all of a batch or nothing': 'um nó grava todo o lote ou nada',
+  'a node accepts a conditional write exactly if its condition holds there':
+    'um nó aceita uma escrita condicional se, e somente se, a condição vale nele',
+  'a deleted value stays deleted': 'um valor excluído continua excluído',
+  'a value expires after its time-to-live, and not before':
+    'um valor expira depois de seu tempo de vida, e não antes',
+  'a listing has the keys of its range in order, as reads show them':
+    'uma listagem tem as chaves de seu intervalo em ordem, como as leituras as mostram',
+  'nodes show only what clients have written': 'os nós só mostram o que os clientes escreveram',
+  'every proof verifies offline, and proves the answer':
+    'toda prova é verificável offline e prova a resposta',
+  'a watch has every change of its node': 'um watch recebe toda alteração de seu nó',
+  'a write with w= is acknowledged only when that many members have it':
+    'uma escrita com w= só é confirmada quando esse número de membros a tem',
+  'no time is far beyond its budget': 'nenhum tempo excede muito a sua meta',
+  'writes reach every node that either lung connects':
+    'as escritas chegam a todo nó que algum pulmão conecta',
+  'concurrent writes to a key are both kept, with the same winner everywhere, and reported':
+    'escritas simultâneas são preservadas e informadas, com a mesma vencedora em todo nó',
+  'all nodes end with one root and the same values':
+    'todos os nós terminam com uma só raiz e os mesmos valores',
+  "every node's root matches its entries": 'a raiz de cada nó corresponde a seus registros',
+  'non-members are rejected': 'quem não é membro é recusado',
+  'sync_mode names the lung that carries data': 'sync_mode indica o pulmão que transporta os dados',
+  'no write fails': 'nenhuma escrita falha',
+  'writes leave a node on the port that its sync_mode names':
+    'as escritas saem do nó pela porta que seu sync_mode indica',
+  'a newcomer is not ready, and denies no key, before it has the data':
+    'um nó novo não fica pronto, nem nega chaves, antes de ter os dados',
+  'no forged record is merged': 'nenhum registro forjado é aceito',
+  'traffic between members shows no key, value, root or node id':
+    'o tráfego entre membros não revela chave, valor, raiz nem id de nó',
+  'a node with a full disk refuses writes': 'um nó com o disco cheio recusa escritas',
+  'a restored node replaces no write that it has forgotten':
+    'um nó restaurado não substitui escritas que esqueceu',
+  'a node whose P2P fails to start says so, and serves': 'um nó cujo P2P não inicia informa isso, e atende',
+  'no balance of the ledger is ever below zero': 'nenhum saldo do livro-razão fica abaixo de zero',
+  'a transfer id has one outcome, at every site and time':
+    'um id de transferência tem um só resultado, em qualquer site e momento',
+  'every site has each settled transfer exactly once, and no other money':
+    'cada site tem cada transferência liquidada exatamente uma vez, e nenhum outro dinheiro',
+  'both sides of a cut settle payments, and nothing is pending after the heal':
+    'os dois lados de um corte liquidam pagamentos, e nada fica pendente após o reparo',
+
+  // scenarios
+  'keeps the machine at a load of forty for a minute: all nodes converge afterwards':
+    'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
+  'moves the clock of one node two minutes ahead: the node gains no priority and loses no write':
+    'adianta em dois minutos o relógio de um nó: ele não ganha prioridade nem perde escritas',
+  'puts 80 ms and 1 % loss between all nodes, and cuts one off: no write fails or is lost':
+    'põe 80 ms e 1 % de perda entre todos os nós e isola um: nenhuma escrita falha ou se perde',
+  'kills all nodes and restarts them at once: they reconnect without overloading each other':
+    'derruba todos os nós e os reinicia juntos: eles se reconectam sem se sobrecarregar',
+  'fills the disk of one node: it keeps every write that it acknowledged, and recovers':
+    'enche o disco de um nó: ele mantém toda escrita que confirmou e se recupera',
+  'takes name resolution from one node: existing connections keep working':
+    'tira de um nó a resolução de nomes: as conexões existentes continuam',
+  'forces lungs, then cuts the last lung of a node: each reports its mode, and writes use it':
+    'força pulmões e corta o último de um nó: cada um informa seu modo, e as escritas o usam',
+  'splits the cluster, then isolates a node: it reports NONE, all take writes, conflicts are kept':
+    'divide o cluster, depois isola um nó: ele informa NONE, todos aceitam escritas, conflitos são mantidos',
+  'tries both lungs and the API without a secret, then a member forges records: all is refused':
+    'tenta os dois pulmões e a API sem segredo, depois um membro forja registros: tudo é recusado',
+  'one more member joins and lies in many ways: nothing is lost, and the others agree and serve':
+    'mais um membro entra e mente de vários modos: nada se perde, e os demais concordam e atendem',
+  'drops a fifth of all packets of two nodes: every write still arrives':
+    'descarta um quinto dos pacotes de dois nós: todas as escritas ainda chegam',
+  'restores a node from an old copy, and wipes two: w=majority holds, and newcomers wait for the data':
+    'restaura um nó de uma cópia antiga e apaga dois: w=majority vale, e os novos esperam pelos dados',
+  'restarts node by node while clients write: the others serve, and nothing is lost':
+    'reinicia nó por nó durante escritas: os outros atendem, e nada se perde',
+  'starts another image (--from) and upgrades node by node while clients write: nothing is lost':
+    'inicia outra imagem (--from) e atualiza nó por nó durante escritas: nada se perde',
+  'changes the cluster key while clients write: no write fails, and nothing is lost':
+    'troca a chave do cluster durante escritas: nenhuma escrita falha, e nada se perde',
+  'kills a node, then one that is cut off: the others continue, and no write is lost':
+    'derruba um nó, depois um que está isolado: os outros continuam, e nenhuma escrita se perde',
+  'cuts P2P of one node: HTTP takes over in both directions, P2P comes back, and nothing is lost':
+    'corta o P2P de um nó: o HTTP assume nos dois sentidos, o P2P volta, e nada se perde',
+  'injects random faults, chosen by the seed, for --duration, with all workloads at once':
+    'injeta falhas aleatórias, definidas pela semente, por --duration, com todas as cargas juntas',
+  'cuts P2P everywhere, one way, by resets, across a restart and in bursts, then HTTP: the other lung carries':
+    'corta o P2P em todos, em um sentido, por resets, durante um reinício e em rajadas, depois o HTTP: o outro assume',
+  'takes the P2P port of a starting node: it logs that, serves over HTTP both ways, then gets P2P':
+    'ocupa a porta P2P de um nó que inicia: ele registra isso, atende por HTTP nos dois sentidos, depois usa o P2P',
+  'joins two halves by one node, forms a ring, then cuts P2P between halves: writes reach all nodes during the cuts':
+    'liga duas metades por um nó, forma um anel e corta o P2P entre metades: as escritas chegam a todos nos cortes',
+  'cuts the power of all nodes while clients write: every acknowledged write survives':
+    'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
+  'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost':
+    'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
+  'payers overspend and repeat ids under a cut, kills, a cloned ledger and a restored node':
+    'pagadores gastam além do saldo e repetem ids sob um corte, quedas, um livro-razão clonado e um nó restaurado',
+  'the same payers under a cut, and a power loss of all nodes':
+    'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
+  "injects random faults for --duration, under the ledger's payers":
+    'injeta falhas aleatórias por --duration, com os pagadores do livro-razão',
+
+  // measured times
+  '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',
+  'P2P cut → first write over HTTP, outgoing': 'P2P cortado → primeira escrita por HTTP, de saída',
+  'P2P cut → first write over HTTP, incoming': 'P2P cortado → primeira escrita por HTTP, de entrada',
+  'longest time until a new write was visible': 'maior tempo até uma escrita nova ficar visível',
+  'healed → all on P2P, new writes everywhere': 'falha desfeita → todos em P2P, novas escritas em todos',
+  'killed → noticed by all other nodes': 'derrubado → percebido por todos os outros nós',
+  'restarted → accepts requests': 'reiniciado → aceita requisições',
+  'a node': 'um nó',
+};
