@@ -1,6 +1,7 @@
 /** The commands of the lab that concern evidence packs. Each returns its exit code. */
 import { randomUUID } from 'node:crypto';
-import { existsSync, realpathSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { UsageError } from '../../sim/usage-error.ts';
 import type { PackCommand, VerifyCommand } from '../command-options.ts';
@@ -15,7 +16,7 @@ import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 
 /** Signs what the directory holds, and judges nothing. */
-export function performPack(command: PackCommand): number {
+export async function performPack(command: PackCommand): Promise<number> {
   const directory = findRun(command.run, command.results);
   const file = command.out ?? `${directory}.evidence.tar.gz`;
   const place = realPlaceOf(file);
@@ -28,11 +29,12 @@ export function performPack(command: PackCommand): number {
   const draft = `${place}.${randomUUID()}.part`;
   try {
     const count = writePack(directory, { ...found, run }, key, draft);
-    renameSync(draft, place);
+    // Asynchronous, so that a Ctrl-C during the packing is seen before the exit code is chosen.
+    await rename(draft, place);
     console.log(`${oneLine(file)}: ${count} files, signed by\n${key.fingerprint}`);
     return EXIT_CODES.pass;
   } finally {
-    rmSync(draft, { force: true });
+    await rm(draft, { force: true });
   }
 }
 
