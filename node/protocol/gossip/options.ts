@@ -34,23 +34,21 @@ export const GOSSIP_DEFAULTS: GossipOptions = {
 /** How long after a gossiped or pushed record a node expects more to arrive that way, ms. A guess: two held polls. */
 export const FED_MS = 2_000;
 
-// ── rumors.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+// ── gap.ts, rumors.ts ────────────────────────────────────────────────────────────────────────────────────────────────
 
-export interface RumorsOptions {
-  /**
-   * While all members together write no more than this in 100 ms, there is no gap. Default 11: 100 writes a second.
-   * Raising it slows down a lone writer, because all nodes on a busy machine then process each of its writes.
-   */
+/** Each sender counts the records of all members in its own window: 100 ms for rumors, a second for pushes. */
+export interface GapOptions {
+  /** Up to this many records cause no gap. Raising it slows a lone writer: all nodes then process each write. */
   readonly calmRecords: number;
-  /** Each further record in 100 ms lengthens the gap by this much. Default 1.5 ms: 20 ms at 250 writes a second. */
+  /** Each further record lengthens the gap by this many ms. */
   readonly recordGapMs: number;
-  /**
-   * The least gap for each point by which the local health multiplier exceeds 1. Default 400 ms, twice the delay of the
-   * timers. Raising it saves processor time on a busy machine, and delays gossip after a garbage collection.
-   */
+  /** The least gap per point of the health multiplier above 1, ms. Raising it delays records after a GC pause. */
   readonly busyGapMs: number;
-  /** Longest gap, in ms. Default 50: half of the budget for gossip's p99. Raising it saves processor time. */
+  /** Longest gap, ms. Raising it saves processor time, and delays writes. */
   readonly gapMsMax: number;
+}
+
+export interface RumorsOptions extends GapOptions {
   /**
    * Gap after a full batch, in ms. Default 1, the next turn. With 20, values of 60 KB queued up here, and sessions sent
    * them a second time.
@@ -65,10 +63,10 @@ export interface RumorsOptions {
 }
 
 export const RUMORS_DEFAULTS: RumorsOptions = {
-  calmRecords: 11,
-  recordGapMs: 1.5,
-  busyGapMs: 400,
-  gapMsMax: 50,
+  calmRecords: 11, // 100 writes a second
+  recordGapMs: 1.5, // 20 ms at 250 writes a second
+  busyGapMs: 400, // twice the delay of the timers
+  gapMsMax: 50, // half of the budget for gossip's p99
   fullGapMs: 1,
   batchBytesMax: 262_144,
   waitingMax: 20_000,
@@ -79,17 +77,9 @@ export const RECENT_MS = 100;
 
 // ── pushes.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
 
-export interface PushesOptions {
+export interface PushesOptions extends GapOptions {
   /** Bytes of records in one push; default 512 KiB, half of what a lung carries in one message. */
   readonly batchBytesMax: number;
-  /** While all members together write no more than this in a second, there is no gap. Default 30, a guess. */
-  readonly calmRecords: number;
-  /** Each further record in a second lengthens the gap by this much. Default 15 ms. */
-  readonly recordGapMs: number;
-  /** The least gap for each point by which the local health multiplier exceeds 1. Default 1000 ms, a guess. */
-  readonly busyGapMs: number;
-  /** Longest gap. Default 200 ms. Raising it saves processor time, and delays writes while HTTP carries them. */
-  readonly gapMsMax: number;
   /** Records waiting per member; default 5000. */
   readonly waitingMax: number;
   /** Their bytes at most; default 4 MiB. */
@@ -98,9 +88,9 @@ export interface PushesOptions {
 
 export const PUSHES_DEFAULTS: PushesOptions = {
   batchBytesMax: 524_288,
-  calmRecords: 30,
+  calmRecords: 30, // a guess
   recordGapMs: 15,
-  busyGapMs: 1_000,
+  busyGapMs: 1_000, // a guess
   gapMsMax: 200,
   waitingMax: 5_000,
   waitingBytesMax: 4_194_304,

@@ -9,6 +9,7 @@
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Step } from '../step.ts';
+import { gapMs } from './gap.ts';
 import type { PushesOptions } from './options.ts';
 import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
@@ -53,14 +54,14 @@ export class Pushes {
    * @param bytesMax of records in one push to this member, if that is less than usual
    */
   due(bytesMax: (peer: NodeId) => number): readonly (readonly [NodeId, readonly SignedRecord[]])[] {
-    const { now } = this.#step;
+    const { now, health } = this.#step;
     return this.#ready()
       .filter(([, lane]) => lane.notBefore <= now)
       .map(([peer, lane]) => {
         const records = lane.waiting.dequeue(Math.min(this.#options.batchBytesMax, bytesMax(peer)));
         const isFull = lane.waiting.length > 0;
         lane.isUnderWay = true;
-        lane.notBefore = isFull ? now : now + this.#gapMs();
+        lane.notBefore = isFull ? now : now + gapMs(this.#options, this.#recent.at(now), health.multiplier);
         return [peer, records];
       });
   }
@@ -78,13 +79,6 @@ export class Pushes {
   /** The push under way failed, or gossip reaches this member again. */
   drop(peer: NodeId): void {
     this.#lanes.delete(peer);
-  }
-
-  #gapMs(): number {
-    const { now, health } = this.#step;
-    const { calmRecords, recordGapMs, busyGapMs, gapMsMax } = this.#options;
-    const rateGapMs = recordGapMs * (this.#recent.at(now) - calmRecords);
-    return Math.min(gapMsMax, Math.max(rateGapMs, busyGapMs * (health.multiplier - 1)));
   }
 
   #ready(): readonly (readonly [NodeId, Lane])[] {

@@ -4,6 +4,7 @@
  * one sends few messages. A node that is short of processor time also waits longer.
  */
 import type { SignedRecord } from '../state/record.ts';
+import { gapMs } from './gap.ts';
 import { RECENT_MS, type RumorsOptions } from './options.ts';
 import { RecentCount } from './recent-count.ts';
 import { WaitingRecords } from './waiting.ts';
@@ -61,12 +62,9 @@ export class Rumors {
 
   /** ms. A busy machine limits the batches of all authors, so each of four equal ones waits four times as long. */
   #gapAt(now: number, multiplier: number): number {
-    const { calmRecords, recordGapMs, busyGapMs, gapMsMax } = this.#options;
     const records = this.#recent.at(now);
-    if (records <= calmRecords) return 0;
-    const authors = records / Math.max(1, this.#offered.at(now));
-    const rateGapMs = recordGapMs * (records - calmRecords);
-    return Math.min(gapMsMax, Math.max(rateGapMs, busyGapMs * (multiplier - 1) * authors));
+    if (records <= this.#options.calmRecords) return 0;
+    return gapMs(this.#options, records, multiplier, records / Math.max(1, this.#offered.at(now)));
   }
 
   /** Drops the waiting records when gossip is unusable; anti-entropy will carry them. */
