@@ -12,11 +12,11 @@ describe('a full comparison', () => {
   it.each([
     ['the successor', true, [5, 35, 65, 95, 125, 155, 185]],
     ['another member', false, [180]],
-  ])('is rarer once the roots have been equal: %s', (_who, isSuccessor, seconds) => {
+  ])('is rarer once the roots have been equal: %s', (_who, isFrequent, seconds) => {
     const full = new FullComparison(PAUSES, 0.5);
     full.startOver(0);
     full.onEqualRoots();
-    expect(secondsOf(full, 0, 200, isSuccessor)).toEqual(seconds);
+    expect(secondsOf(full, 0, 200, isFrequent)).toEqual(seconds);
   });
 
   it('follows short pauses again when the member returns', () => {
@@ -44,10 +44,10 @@ describe('a full comparison', () => {
 });
 
 /** The seconds in which one takes place. The roots differ from second 0. */
-function secondsOf(full: FullComparison, first: number, last: number, isSuccessor = true): readonly number[] {
+function secondsOf(full: FullComparison, first: number, last: number, isFrequent = true): readonly number[] {
   const seconds: number[] = [];
   for (let second = first; second <= last; second += 1) {
-    if (!full.isDue(1_000 * second, 0, isSuccessor)) continue;
+    if (!full.isDue(1_000 * second, 0, isFrequent)) continue;
     full.onFinished(1_000 * second);
     seconds.push(second);
   }

@@ -50,19 +50,19 @@ export class FullComparison {
 
   /**
    * After a member came back, each pause lasts as long as all earlier ones together, up to `fullPauseMaxMs`. From then
-   * on, and after equal roots, only the successor keeps that pace, and other members are compared rarely. The
-   * successors form a ring, so a difference anywhere shows between some node and its successor.
+   * on, and after equal roots, the member is compared rarely, unless `isFrequent`. That holds at least for each node's
+   * successor. The successors form a ring, so a difference anywhere shows between some node and its successor.
    *
    * @param unlikeSince when the roots began to differ
    */
-  isDue(now: number, unlikeSince: number, isSuccessor: boolean): boolean {
+  isDue(now: number, unlikeSince: number, isFrequent: boolean): boolean {
     if (this.isRequested(unlikeSince)) return true;
     const { fullPauseMinMs, fullPauseMaxMs } = this.#pauses;
     const since = Math.max(unlikeSince, this.#lastAt);
     const earlierMs = since - this.#startedOverAt;
     let pauseMs = fullPauseMaxMs * RARE_TIMES * (1 + this.#share);
     if (earlierMs < fullPauseMaxMs) pauseMs = Math.max(fullPauseMinMs, earlierMs);
-    else if (isSuccessor) pauseMs = this.#lastAt < unlikeSince ? fullPauseMinMs : fullPauseMaxMs;
+    else if (isFrequent) pauseMs = this.#lastAt < unlikeSince ? fullPauseMinMs : fullPauseMaxMs;
     return now - since >= pauseMs;
   }
 }

@@ -369,9 +369,9 @@ export class Reconciler {
     const mustFetch = this.#mustFetch(peer);
     const needsDelta = !isCarried || mustFetch || peer.isUrgent || isSingle;
     // Without the member's vector, or without room for its records, only comparisons show what it has.
-    const isSuccessor = peer.exchanged.seen === null || refusals.lacksSpace || peer.id === this.#successor();
+    const isFrequent = peer.exchanged.seen === null || refusals.lacksSpace || this.#isSuccessor(peer.id);
     const isFull =
-      (isSingle || peer.full.isDue(now, unlikeSince, isSuccessor)) &&
+      (isSingle || peer.full.isDue(now, unlikeSince, isFrequent)) &&
       !peer.massCollection.isUnderWay(replica, now);
     if (!needsDelta && (!isFull || peer.progress.mayBeBehind)) return null;
     const waitMs = peer.isUrgent ? 0 : mustFetch ? step.scaledMs(polledDeliveryMs) : deliveryMs;
@@ -387,13 +387,14 @@ export class Reconciler {
     return (exchanged.lackingHere(replica.vector)?.authors() ?? [id]).some(dependsOnPolls);
   }
 
-  /** The next neighbour within reach, on a ring in the order of the ids. */
-  #successor(): NodeId | undefined {
+  /** Whether no neighbour within reach lies between this node and the member, on a ring in the order of the ids. */
+  #isSuccessor(member: NodeId): boolean {
     const { self, reach, isNeighbour } = this.#modules;
-    const ids = [...this.#peers.keys()]
-      .filter((id) => isNeighbour(id) && reach.lungFor(id) !== null)
-      .toSorted();
-    return ids.find((id) => id > self) ?? ids[0];
+    for (const id of this.#peers.keys()) {
+      const isBetween = self < member ? self < id && id < member : self < id || id < member;
+      if (isBetween && isNeighbour(id) && reach.lungFor(id) !== null) return false;
+    }
+    return true;
   }
 
   /** @returns null while the member reconciles with us, unless we lack more than it would send */
