@@ -208,7 +208,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     logger,
     published: auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value),
     // If the node cannot write now, it publishes the end of the log with the next action.
-    ends: (last) => void (core.isHealing || driver.auditEndsWith(last).catch(() => undefined)),
+    ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
     noted: (action) => metrics.observeAudit(action),
   });
   const parts = { driver, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
@@ -248,8 +248,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       lookups,
       loss,
       isJoining,
-      // A healing node signs nothing.
-      reachable: () => (core.isHealing ? 0 : core.members().reachable),
+      reachable: () => core.members().reachable,
       watches: [stateWatch, conditions, addresses, ...secretWatches],
       discovery,
     },

@@ -295,6 +295,16 @@ describe('what is heard over P2P without a link', () => {
   });
 });
 
+it('signs nothing while it heals, not even about itself', () => {
+  const node = new Node(1);
+  node.step({ type: 'start', loss: { atMs: EPOCH_MS, members: [] } });
+  const write = { request: 1, entries: [], precondition: null, acks: null };
+  for (const about of [{ shutdown: 'stopped' }, { auditEnd: '0'.repeat(64) }] as const)
+    node.step({ type: 'write', writes: [{ ...write, ...about }] });
+  expect(node.outcomes).toMatchObject([{ reason: 'healing' }, { reason: 'healing' }]);
+  expect(node.core.state.recordCount()).toBe(0);
+});
+
 describe('a node whose identity another live process has', () => {
   it.each([
     ['stops writing where that one is older', true, { ok: false, reason: 'twin' }],

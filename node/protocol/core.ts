@@ -297,6 +297,7 @@ export class Core implements ReadView {
 
   /** Why writes are refused now; nothing has been changed. */
   #refusal(need: number, zones: number): Refusal | null {
+    if (this.isHealing) return { ok: false, reason: 'healing' };
     if (this.retirement !== null) return { ok: false, reason: 'twin', detail: this.retirement };
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
     this.#spread(this.#clock.judgeIfSet(), 'write', null);

@@ -112,6 +112,8 @@ export type WriteOutcome =
   | { readonly ok: false; readonly reason: 'late' }
   /** not written: the operator has not admitted this node, so no member would accept the write */
   | { readonly ok: false; readonly reason: 'outsider' }
+  /** not written: the store lost records, and a healing node signs nothing */
+  | { readonly ok: false; readonly reason: 'healing' }
   /** not written: an older live process has this node's identity */
   | { readonly ok: false; readonly reason: 'twin'; readonly detail: string }
   /** not written: the condition does not hold, or there is nothing to delete */

@@ -109,6 +109,7 @@ export function describeOutcome(keys: string, outcome: WriteOutcome): string {
       return `refuses ${keys}: ${outcome.detail}`;
     case 'late':
     case 'outsider':
+    case 'healing':
     case 'precondition':
     case 'not-found':
     case 'full':

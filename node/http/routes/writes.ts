@@ -148,6 +148,8 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
         'Nothing was written: the operator has revoked this node, or has not admitted it. Use another node.',
         { extra: { accepted: false } },
       );
+    case 'healing':
+      return new HttpProblem('healing', 'Nothing was written.', { extra: { accepted: false } });
     case 'twin':
       return new HttpProblem('identity-in-use', `Nothing was written: ${outcome.detail}.`, {
         extra: { accepted: false },
