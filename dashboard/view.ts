@@ -262,7 +262,7 @@ function heardFrom(node: NodeView, dated: DatedEvent): NodeView {
     case 'restored':
     case 'member':
     case 'collected':
-    case 'recovered':
+    case 'caught_up':
     case 'damaged':
     case 'disputed':
     case 'stamps':

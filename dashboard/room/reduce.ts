@@ -148,7 +148,7 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
     case 'restored':
     case 'member':
     case 'collected':
-    case 'recovered':
+    case 'caught_up':
     case 'damaged':
     case 'disputed':
     case 'stamps':

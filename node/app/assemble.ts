@@ -89,8 +89,7 @@ export async function assembleNode(config: Config, host: NodeHost): Promise<Asse
 /** Parts that need each other receive functions. These run only after all parts exist. */
 function connect(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
   const { logger, server, settings, end } = host;
-  const { config, identity, storage, stateWatch, core, reserve, loss } = state;
-  let { isJoining } = state;
+  const { config, identity, storage, stateWatch, core, reserve, loss, isJoining } = state;
   const metrics = new NodeMetrics({
     status: () => api.status(),
     checks: () => conditions.checks,
@@ -119,14 +118,16 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   const emit = (event: LatticeEvent): void => {
     events.publish(event);
     incidents.observe(event);
-    if (event.type === 'recovered') endLoss().catch((error: unknown) => crash(logger, error));
+    if (event.type === 'caught_up') endCatchUp().catch((error: unknown) => crash(logger, error));
     // If HTTP reaches the peer again, P2P may work again too.
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
   };
   // The fetched records must be durable first. If they are not, the next start catches up again.
-  const endLoss = async (): Promise<void> => {
-    if (await driver.flushed()) removeLoss(config.stateDir);
+  const endCatchUp = async (): Promise<void> => {
+    if (!(await driver.flushed())) return;
+    if (loss !== null) removeLoss(config.stateDir);
+    await markJoined(config.stateDir);
   };
   const batchWriter: BatchWriter = {
     writeRecords: (batch) =>
@@ -141,12 +142,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       emit,
       crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
-      stepped: (seconds) => {
-        metrics.observeStep(seconds);
-        if (!isJoining || core.initialSync !== 'done') return;
-        isJoining = false;
-        void markJoined(config.stateDir);
-      },
+      stepped: (seconds) => metrics.observeStep(seconds),
       onFlushed: (seconds) => {
         metrics.observeFlush(seconds);
         incidents.observeFlush(seconds);

@@ -234,11 +234,13 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         tag: 'RECONCILIATION',
         lines: [`${counted(event.tombstones, 'tombstone')} collected`],
       };
-    case 'recovered':
+    case 'caught_up':
+      if (event.recoveredFrom === null)
+        return { level: 'debug', tag: 'RECONCILIATION', lines: ['caught up'] };
       return {
         level: 'warn',
         tag: 'RECONCILIATION',
-        lines: [`caught up with ${event.peer}, which knew this node before its store lost records`],
+        lines: [`caught up with ${event.recoveredFrom}, which knew this node before its store lost records`],
       };
     case 'damaged':
       return {

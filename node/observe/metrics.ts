@@ -261,7 +261,7 @@ export class NodeMetrics {
       case 'limited':
       case 'crowded':
       case 'equivocation':
-      case 'recovered':
+      case 'caught_up':
       case 'restored':
       case 'member':
       case 'collected':

@@ -113,8 +113,8 @@ export type LatticeEvent =
       readonly reason: CountingReason;
       readonly members: number;
     }
-  /** after its store lost records, this node has caught up with a member that knew it before */
-  | { readonly type: 'recovered'; readonly peer: NodeId }
+  /** the catch-up after a start has ended; `recoveredFrom`: the member that returned lost records, null: no loss */
+  | { readonly type: 'caught_up'; readonly recoveredFrom: NodeId | null }
   | { readonly type: 'collected'; readonly tombstones: number }
   /** the scrub or a reader found this many large values damaged in the store; `unrepaired`: all that need a member */
   | { readonly type: 'damaged'; readonly values: number; readonly unrepaired: number }

@@ -5,7 +5,7 @@
  * The file `store.lost` exists from the moment that a loss is found until a member or the operator ends it. For that,
  * the operator creates the file `accept-loss`. The node then removes it, and keeps `store.lost` under another name.
  *
- * The file `joining` exists from a node's first start until it has caught up once.
+ * The file `joining` exists from a node's first start until it has caught up once, and those records are durable.
  */
 import {
   closeSync,

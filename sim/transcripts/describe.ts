@@ -68,8 +68,10 @@ export function describeEvent(event: LatticeEvent, nameOf: NameOf): string | nul
       return `${event.counts ? 'counts' : 'no longer counts'} ${nameOf(event.peer)}: ${event.members} members`;
     case 'collected':
       return `collects ${count(event.tombstones, 'tombstone')}`;
-    case 'recovered':
-      return `has recovered from ${nameOf(event.peer)}`;
+    case 'caught_up':
+      return event.recoveredFrom === null
+        ? 'has caught up'
+        : `has recovered from ${nameOf(event.recoveredFrom)}`;
     case 'damaged':
       return `finds ${count(event.values, 'damaged value')} in its store`;
     case 'disputed':

@@ -148,26 +148,28 @@ export class InitialSync {
     const heard = [...peers()].filter(({ id }) => isHeard(id));
     for (const id of this.#sources.keys()) if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
     this.#isWaiting = heard.length < Math.max(step.seeds, members.counting);
-    if (this.#loss !== null) this.#endLoss(this.#loss, heard);
-    else
-      this.#state =
-        heard.length === 0 ? this.#withoutMembers() : this.#hasCaughtUp(heard) ? 'done' : 'running';
-    if (this.#state === 'done') this.#sources.clear();
+    const recoveredFrom = this.#loss && this.#recoveredFrom(this.#loss, heard);
+    if (this.#loss !== null) this.#state = recoveredFrom === null ? 'running' : 'done';
+    else if (heard.length === 0) this.#state = this.#withoutMembers();
+    else this.#state = this.#hasCaughtUp(heard) ? 'done' : 'running';
+    if (this.#state !== 'done') return;
+    this.#loss = null;
+    this.#sources.clear();
+    step.emit({ type: 'caught_up', recoveredFrom });
   }
 
-  #endLoss(loss: Loss, heard: readonly PeerSyncState[]): void {
-    const { step, replica } = this.#modules;
+  /** A member that knew this node before the loss, and whose records we have fetched. */
+  #recoveredFrom(loss: Loss, heard: readonly PeerSyncState[]): NodeId | null {
+    const { replica } = this.#modules;
     for (const { id, root, exchanged } of heard) {
       const source = this.#sources.get(id);
       if (source?.hasCaughtUp !== true) continue;
       if (exchanged.isCurrent(root)) source.target ??= exchanged.seen?.clone() ?? null;
       const fetched =
         root === replica.root() ? replica.vector : this.#hasReachedTarget(source, exchanged) && source.target;
-      if (!fetched || !(loss.members?.includes(id) ?? this.#showsOurPast(fetched, loss))) continue;
-      this.#loss = null;
-      this.#state = 'done';
-      return step.emit({ type: 'recovered', peer: id });
+      if (fetched && (loss.members?.includes(id) ?? this.#showsOurPast(fetched, loss))) return id;
     }
+    return null;
   }
 
   /**
