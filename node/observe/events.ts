@@ -235,8 +235,7 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         lines: [`${counted(event.tombstones, 'tombstone')} collected`],
       };
     case 'caught_up':
-      if (event.recoveredFrom === null)
-        return { level: 'debug', tag: 'RECONCILIATION', lines: ['caught up'] };
+      if (event.recoveredFrom === null) return { level: 'debug', tag: 'STARTUP', lines: ['caught up'] };
       return {
         level: 'warn',
         tag: 'RECONCILIATION',

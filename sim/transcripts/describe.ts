@@ -69,9 +69,7 @@ export function describeEvent(event: LatticeEvent, nameOf: NameOf): string | nul
     case 'collected':
       return `collects ${count(event.tombstones, 'tombstone')}`;
     case 'caught_up':
-      return event.recoveredFrom === null
-        ? 'has caught up'
-        : `has recovered from ${nameOf(event.recoveredFrom)}`;
+      return event.recoveredFrom ? `has recovered from ${nameOf(event.recoveredFrom)}` : 'has caught up';
     case 'damaged':
       return `finds ${count(event.values, 'damaged value')} in its store`;
     case 'disputed':

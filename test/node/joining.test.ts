@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { createNode } from '../../node/create-node.ts';
 import { Driver } from '../../node/runtime/driver.ts';
 import { environment, freePort, until } from '../support/node-process.ts';
+import { keyUrl, talk } from '../support/talk.ts';
 
 it.each([
   ['never ends', new Promise<boolean>(() => undefined)],
@@ -18,6 +19,7 @@ it.each([
     import.meta.jest.spyOn(Driver.prototype, 'flushed').mockReturnValueOnce(flushed);
     let node = await createNode(env);
     try {
+      expect((await talk(keyUrl(node.url, 'key'), 'PUT', { value: 1 })).status).toBe(201);
       await node.stop();
       expect(isJoining()).toBe(true);
       node = await createNode(env);

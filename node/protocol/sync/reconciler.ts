@@ -387,14 +387,11 @@ export class Reconciler {
     return (exchanged.lackingHere(replica.vector)?.authors() ?? [id]).some(dependsOnPolls);
   }
 
-  /** Whether no neighbour within reach lies between this node and the member, on a ring in the order of the ids. */
-  #isSuccessor(member: NodeId): boolean {
+  /** Whether no neighbour within reach lies between this node and `to`, on a ring in the order of the ids. */
+  #isSuccessor(to: NodeId): boolean {
     const { self, reach, isNeighbour } = this.#modules;
-    for (const id of this.#peers.keys()) {
-      const isBetween = self < member ? self < id && id < member : self < id || id < member;
-      if (isBetween && isNeighbour(id) && reach.lungFor(id) !== null) return false;
-    }
-    return true;
+    const isBefore = (id: NodeId): boolean => (self < to ? self < id && id < to : self < id || id < to);
+    return ![...this.#peers.keys()].some((id) => isBefore(id) && isNeighbour(id) && reach.lungFor(id));
   }
 
   /** @returns null while the member reconciles with us, unless we lack more than it would send */
