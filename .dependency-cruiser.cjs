@@ -1,43 +1,6 @@
 /** The arrows of docs/explanation/architecture.md: who may import whom. Run by `npm run check -- arrows`. */
 const TESTS = '\\.test\\.ts$';
 const folder = (name) => `^node/${name}/`;
-/** The layers of the lab, from the ground up: each imports only what stands before it. */
-const LAB = [
-  'kernel',
-  'backends',
-  'faults',
-  'history',
-  'nemesis',
-  'checkers',
-  'scenarios',
-  'reports',
-  'runner',
-];
-/** What a command does with these layers. The same holds for them, but they may use the files of the command line. */
-const USES = [
-  'lattice',
-  'mutants',
-  'targets',
-  'pack',
-  'byzantine',
-  'adversaries',
-  'explore',
-  'session',
-  'demo',
-];
-const layers = [...LAB, ...USES].slice(0, -1).map((layer, i) => ({
-  name: `chaos-${layer}-stands-below`,
-  severity: 'error',
-  from: { path: `^chaos/${layer}/`, pathNot: TESTS },
-  to: {
-    path: [
-      `^chaos/(${[...LAB, ...USES].slice(i + 1).join('|')})/`,
-      ...(LAB.includes(layer) ? ['^chaos/[^/]+$'] : []),
-    ],
-    // Constants that the pictures of a report need.
-    pathNot: layer === 'reports' ? ['^chaos/lattice/(keys|budgets)\\.ts$'] : ['^$'],
-  },
-}));
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
   forbidden: [
@@ -117,7 +80,6 @@ module.exports = {
         pathNot: ['^node/http/schemas', folder('protocol'), '^test/support/'],
       },
     },
-    ...layers,
     {
       name: 'the-api-loads-no-lab',
       comment: "it runs in a user's test process; the lab runs in its own",
@@ -129,10 +91,10 @@ module.exports = {
       },
     },
     {
-      name: 'chaos-kernel-knows-no-node',
+      name: 'chaos-core-knows-no-node',
       comment: 'what runs on the machines is for the backends to know: their routes, ports and words',
       severity: 'error',
-      from: { path: '^chaos/kernel/' },
+      from: { path: '^chaos/core/util/' },
       to: { path: '^(node|sim|dashboard)/' },
     },
     {

@@ -1,9 +1,9 @@
 /** `npm run bench -- SUITE`: runs one suite, and prints its table and its verdict. README.md describes the suites. */
 import { writeFileSync } from 'node:fs';
 import { program } from 'commander';
-import { endProcess } from '../chaos/end-process.ts';
-import { BackendUnavailableError } from '../chaos/kernel/cluster.ts';
-import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
+import { endProcess } from '../chaos/core/util/end-process.ts';
+import { BackendUnavailableError } from '../chaos/core/cluster.ts';
+import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
 import { UsageError } from '../sim/usage-error.ts';
 import { cluster } from './cluster/suite.ts';
 import { compare } from './compare/suite.ts';

@@ -7,8 +7,8 @@ import { LatticeClient } from '../chaos/backends/client.ts';
 import { isLinkedWithAll } from '../chaos/backends/linked.ts';
 import type { ProcessClusterOptions } from '../chaos/backends/processes/cluster.ts';
 import { freePorts } from '../chaos/backends/processes/free-ports.ts';
-import { endOfLog } from '../chaos/kernel/cluster.ts';
-import { poll } from '../chaos/kernel/poll.ts';
+import { endOfLog } from '../chaos/core/cluster.ts';
+import { poll } from '../chaos/core/util/poll.ts';
 import type { Sandbox } from './sandbox.ts';
 
 /** A bundled node, and how to start it. */

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 /** The command of the package. An old Node cannot load ./main.ts, and would exit with the code of a broken claim. */
-import { addToJson, chooseOutput } from './kernel/json-output.ts';
-import { whyNodeIsTooOld } from './kernel/program.ts';
+import { addToJson, chooseOutput } from './core/util/json-output.ts';
+import { whyNodeIsTooOld } from './core/util/program.ts';
 
 const error = whyNodeIsTooOld();
 if (error === null) await import('./main.ts');

@@ -4,20 +4,20 @@ import { randomInt } from 'node:crypto';
 import { inspect } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
 import { UsageError } from '../sim/usage-error.ts';
-import { parseCommand } from './cli.ts';
-import { BackendUnavailableError } from './kernel/cluster.ts';
-import { isInterrupted, UncaughtError } from './kernel/interrupt.ts';
-import { addToJson, chooseOutput, endOutput } from './kernel/json-output.ts';
-import { IS_PACKAGED, PROGRAM } from './kernel/program.ts';
-import { perform } from './commands.ts';
-import { endProcess } from './end-process.ts';
+import { parseCommand } from './cli/cli.ts';
+import { BackendUnavailableError } from './core/cluster.ts';
+import { isInterrupted, UncaughtError } from './core/util/interrupt.ts';
+import { addToJson, chooseOutput, endOutput } from './core/util/json-output.ts';
+import { IS_PACKAGED, PROGRAM } from './core/util/program.ts';
+import { perform } from './cli/commands.ts';
+import { endProcess } from './core/util/end-process.ts';
 import { KeyUnusableError } from './pack/key.ts';
-import { prefixed } from './reports/text.ts';
-import { ResultsUnwritableError, RunUnreadableError } from './runner/run-directory.ts';
-import { EXIT_CODES } from './kernel/verdict.ts';
-import { ScenarioUnsupportedError } from './nemesis/lab.ts';
-import { BadFileError } from './kernel/files.ts';
-import { withFallback } from './without-engine.ts';
+import { prefixed } from './report/text.ts';
+import { ResultsUnwritableError, RunUnreadableError } from './core/run/run-directory.ts';
+import { EXIT_CODES } from './core/verdict.ts';
+import { ScenarioUnsupportedError } from './core/lab.ts';
+import { BadFileError } from './core/util/files.ts';
+import { withFallback } from './cli/without-engine.ts';
 
 /**
  * `npm run` forwards Ctrl-C although the terminal has sent it to us as well. Two signals within this time count as one.

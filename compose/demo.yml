@@ -46,7 +46,7 @@ services:
   faults:
     image: aethel/faults:1
     build:
-      context: chaos/backends/containers
+      context: chaos/backends/docker
       dockerfile: faults.Dockerfile
       args:
         BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}

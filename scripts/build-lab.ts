@@ -13,9 +13,9 @@ import { compile, copyPages, npmPack, ROOT, type Job } from './packing.ts';
 const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,lab-*}.md'];
 /** Files that the lab reads at run time, by their name in the package. */
 const FILES = {
-  'probe.pl': 'chaos/backends/containers/probe.pl',
-  'delay-proxy.pl': 'chaos/backends/containers/delay-proxy.pl',
-  'faults.Dockerfile': 'chaos/backends/containers/faults.Dockerfile',
+  'probe.pl': 'chaos/backends/docker/probe.pl',
+  'delay-proxy.pl': 'chaos/backends/docker/delay-proxy.pl',
+  'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',
   shipped: 'chaos/lattice/scenarios/shipped',
 };
 

@@ -16,9 +16,9 @@ import {
 import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { Command, Option } from 'commander';
-import { connectEngine } from '../chaos/backends/containers/engine.ts';
-import { errorMessage } from '../chaos/kernel/error-message.ts';
-import { listenForInterrupts } from '../chaos/kernel/interrupt.ts';
+import { connectEngine } from '../chaos/backends/docker/engine.ts';
+import { errorMessage } from '../chaos/core/util/error-message.ts';
+import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
 import project from '../package.json' with { type: 'json' };
 import { ROOT, run, writeJson } from './packing.ts';
 import { PARTS } from './release-parts.ts';

@@ -4,16 +4,16 @@
  * always run: `npm test -- test/node/proxied`.
  */
 export const PATIENT = [
-  'chaos/without-engine.test.ts',
+  'chaos/cli/without-engine.test.ts',
   'chaos/api/lab.test.ts',
-  'chaos/clean.test.ts',
+  'chaos/cli/clean.test.ts',
   'chaos/demo/room/room.test.ts',
   'chaos/main.test.ts',
   'chaos/mishaps.test.ts',
   'chaos/pack/cosign.test.ts',
-  'chaos/runner/shrink.test.ts',
-  'chaos/targets/clients.test.ts',
-  'chaos/targets/commands.test.ts',
+  'chaos/core/run/shrink.test.ts',
+  'chaos/workloads/adapter/clients.test.ts',
+  'chaos/compose/commands.test.ts',
   'chaos/backends/processes/cluster.test.ts',
   'chaos/backends/simulated/cluster.test.ts',
   'client/balancer.test.ts',

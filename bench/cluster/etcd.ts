@@ -3,7 +3,7 @@
  * Reads are serializable: the member answers from its own state, as our nodes do.
  */
 import { spawn, spawnSync } from 'node:child_process';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import type { Sandbox } from '../sandbox.ts';
 import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';

@@ -1,7 +1,7 @@
 /** Two kinds of load: clients that wait for each answer, and writes at a fixed rate that do not wait for answers. */
 import { setTimeout as pause } from 'node:timers/promises';
-import { quantile } from '../../chaos/checkers/quantile.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { quantile } from '../../chaos/core/util/quantile.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { cpuMsOf } from '../proc.ts';
 import type { Contender } from './contender.ts';
 

@@ -1,7 +1,7 @@
 /** What is measured of each cluster, one function for each value of `--only`. */
 import { randomInt } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
-import { quantile } from '../../chaos/checkers/quantile.ts';
+import { quantile } from '../../chaos/core/util/quantile.ts';
 import { residentBytesOf } from '../proc.ts';
 import { memberOf, SERVERS, type Contender } from './contender.ts';
 import type { Sample } from './metrics.ts';

@@ -2,8 +2,8 @@
  * What the failover suite does to a node, by name. `black-hole`: its libp2p port is silently dropped, both ways.
  * `one-way`: the same, but inbound only. `both-cut`: both lungs. `kill`: SIGKILL. `freeze`: the process is paused.
  */
-import type { Backend } from '../../chaos/kernel/cluster.ts';
-import { oneWay, isolate } from '../../chaos/faults/grudges.ts';
+import type { Backend } from '../../chaos/core/cluster.ts';
+import { oneWay, isolate } from '../../chaos/core/grudges.ts';
 import type { FaultSpec } from '../../chaos/faults/registry.ts';
 
 export const FAULTS = ['black-hole', 'one-way', 'kill', 'freeze', 'both-cut'] as const;

@@ -1,7 +1,7 @@
 /** Five nodes of the lab, with a watch on each and a probe that writes to them. */
 import type { OpenOptions } from '../../chaos/backends/open.ts';
 import { openCluster, type Cluster } from '../../chaos/faults/cluster.ts';
-import type { Backend } from '../../chaos/kernel/cluster.ts';
+import type { Backend } from '../../chaos/core/cluster.ts';
 import { newRunId } from '../nodes.ts';
 import { isSteady, Watches } from './watch.ts';
 import { WriteProbe } from './write-probe.ts';

@@ -1,5 +1,5 @@
 /** Summarises many rounds: a table of quantiles per fault and measure, and what went wrong in a round. */
-import { quantile } from '../../chaos/checkers/quantile.ts';
+import { quantile } from '../../chaos/core/util/quantile.ts';
 import { MEASURES } from './round.ts';
 import type { Measure, Round } from './round.ts';
 import { FAULTS } from './faults.ts';

@@ -1,10 +1,10 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { ClusterNode } from '../../chaos/kernel/cluster.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
 import type { Cluster } from '../../chaos/faults/cluster.ts';
-import { quantile } from '../../chaos/checkers/quantile.ts';
-import { evidenceOf } from '../../chaos/kernel/fault.ts';
-import type { Fault } from '../../chaos/kernel/fault.ts';
+import { quantile } from '../../chaos/core/util/quantile.ts';
+import { evidenceOf } from '../../chaos/core/fault.ts';
+import type { Fault } from '../../chaos/core/fault.ts';
 import type { LatticeEvent, LinkState } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { WriteProbe, unseenMs } from './write-probe.ts';

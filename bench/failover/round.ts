@@ -4,8 +4,8 @@
  *
  *   fault ─ detected ─ mode switched ─ first write crosses          lifted ─ first link ─ back in P2P ─ roots equal
  */
-import type { Evidence, Injected } from '../../chaos/kernel/fault.ts';
-import { injectAndHeal } from '../../chaos/nemesis/inject.ts';
+import type { Evidence, Injected } from '../../chaos/core/fault.ts';
+import { injectAndHeal } from '../../chaos/core/nemesis/inject.ts';
 import type { SyncMode } from '../../node/protocol/events.ts';
 import type { ProbeWrite } from './write-probe.ts';
 import { unseenMs } from './write-probe.ts';

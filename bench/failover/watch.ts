@@ -4,7 +4,7 @@
  */
 import http from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ClusterNode } from '../../chaos/kernel/cluster.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
 import { readSse } from '../../dashboard/sse.ts';
 import { parseDatedEvent } from '../../dashboard/wire.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';

@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { ClusterNode } from '../../chaos/kernel/cluster.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
 import { WriteProbe, unseenMs } from './write-probe.ts';
 import type { Watches } from './watch.ts';
 

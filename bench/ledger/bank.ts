@@ -1,7 +1,7 @@
 /** A system that settles transfers, ours (sites.ts) or etcd (etcd.ts), and the clients that load it and check it. */
 import { randomInt } from 'node:crypto';
-import { quantile } from '../../chaos/checkers/quantile.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { quantile } from '../../chaos/core/util/quantile.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 
 /** With 64 clients, two or three of 100 transfers meet another one on an account. */
 export const ACCOUNTS = Array.from({ length: 10_000 }, (_, i) => `a${i}`);

@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import type { Report } from '../../chaos/lattice/ledger/sites.ts';
 import { THIS_CHECKOUT } from '../build.ts';
 import { bodyOf, HttpPool } from '../cluster/http-pool.ts';

@@ -1,10 +1,10 @@
 /** Nodes in the lab's containers, cut apart by the lab's partition. */
 import { breakable } from '../../chaos/faults/cluster.ts';
-import { split } from '../../chaos/faults/grudges.ts';
-import { hold } from '../../chaos/nemesis/hold.ts';
+import { split } from '../../chaos/core/grudges.ts';
+import { hold } from '../../chaos/core/nemesis/hold.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
-import { startContainerCluster } from '../../chaos/backends/containers/lattice.ts';
-import type { LatticeNode } from '../../chaos/backends/containers/lattice-node.ts';
+import { startContainerCluster } from '../../chaos/backends/docker/lattice.ts';
+import type { LatticeNode } from '../../chaos/backends/docker/lattice-node.ts';
 import { newRunId } from '../nodes.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 

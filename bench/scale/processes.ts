@@ -6,8 +6,8 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { BackendUnavailableError } from '../../chaos/kernel/cluster.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { BackendUnavailableError } from '../../chaos/core/cluster.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
 import { buildNode } from '../build.ts';
 import { reservePorts, spawnNode, urlOf, type Ports } from '../nodes.ts';

@@ -4,10 +4,10 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { Option } from 'commander';
-import { quantile } from '../../chaos/checkers/quantile.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { quantile } from '../../chaos/core/util/quantile.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { isLinkedWithAll } from '../../chaos/backends/linked.ts';
-import { allOrFirstError } from '../../chaos/kernel/settle.ts';
+import { allOrFirstError } from '../../chaos/core/util/settle.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import { whole } from '../../sim/whole-number.ts';
 import { bytesIn } from '../proc.ts';

@@ -5,7 +5,7 @@
  * memory of the process at that moment. The store's mapped pages do not count, because the kernel can take them back.
  */
 import type { LatticeClient } from '../../chaos/backends/client.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import {

@@ -8,7 +8,7 @@ import type { LatticeClient } from '../../chaos/backends/client.ts';
 import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
 import type { Demand } from '../../chaos/backends/processes/links.ts';
 import type { Lung } from '../../chaos/backends/site.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { clientOf, labOptionsOf, newRunId, writeRecords, type Build } from '../nodes.ts';

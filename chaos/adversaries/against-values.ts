@@ -55,7 +55,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
     ],
     async attack(arena) {
       const [writer, ...silent] = arena.honest;
-      await arena.join({ program: 'chaos/byzantine/node.ts', env: { AETHEL_LIES: 'acknowledges' } });
+      await arena.join({ program: 'chaos/lattice/byzantine/node.ts', env: { AETHEL_LIES: 'acknowledges' } });
       // A node that has noticed the silence refuses the write before it asks anybody.
       await arena.until('a write waits for the frozen members', async () => {
         await arena.untilCounted(arena.honest.length + 1);

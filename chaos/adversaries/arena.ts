@@ -2,8 +2,8 @@
 import axios from 'axios';
 import type { LieName } from '../../sim/lies/table.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
-import { poll } from '../kernel/poll.ts';
-import type { ContainerSite } from '../backends/containers/lattice.ts';
+import { poll } from '../core/util/poll.ts';
+import type { ContainerSite } from '../backends/docker/lattice.ts';
 import type { LabNode } from '../backends/lab-node.ts';
 import type { ProcessSite } from '../backends/processes/cluster.ts';
 import type { Guest } from '../backends/site.ts';
@@ -78,7 +78,7 @@ export class Arena {
    */
   async joinLiar(lie: LieName, links = 1): Promise<LabNode> {
     const env = { AETHEL_LIES: lie, AETHEL_LIE_LINKS: String(links) };
-    const liar = await this.join({ program: 'chaos/byzantine/node.ts', env });
+    const liar = await this.join({ program: 'chaos/lattice/byzantine/node.ts', env });
     await this.untilLogged(liar, ` the lie ${lie}`);
     return liar;
   }

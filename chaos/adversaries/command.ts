@@ -2,10 +2,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../../sim/usage-error.ts';
-import type { Backend } from '../kernel/cluster.ts';
-import { EXIT_CODES } from '../kernel/verdict.ts';
-import { Progress } from '../reports/progress.ts';
-import { FILES, newRunId, writeJson } from '../runner/run-directory.ts';
+import type { Backend } from '../core/cluster.ts';
+import { EXIT_CODES } from '../core/verdict.ts';
+import { Progress } from '../report/progress.ts';
+import { FILES, newRunId, writeJson } from '../core/run/run-directory.ts';
 import { fight, type Fight } from './fight.ts';
 import { ADVERSARIES } from './table.ts';
 

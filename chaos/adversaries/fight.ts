@@ -1,6 +1,6 @@
 /** Lets one adversary attack a new cluster. */
 import { fileURLToPath } from 'node:url';
-import { NodeStartError, type Backend } from '../kernel/cluster.ts';
+import { NodeStartError, type Backend } from '../core/cluster.ts';
 import { openSite } from '../backends/open.ts';
 import type { Adversary } from './adversary.ts';
 import { Arena, Harm, HONEST, Unproven } from './arena.ts';

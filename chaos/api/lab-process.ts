@@ -6,7 +6,7 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { IS_PACKAGED, whyNodeIsTooOld } from '../kernel/program.ts';
+import { IS_PACKAGED, whyNodeIsTooOld } from '../core/util/program.ts';
 import type { Call, Commands, Reply } from './protocol.ts';
 
 const PROGRAM = IS_PACKAGED ? './session.mjs' : '../session/main.ts';

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { readOrder } from '../runner/run-directory.ts';
+import { readOrder } from '../core/run/run-directory.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { Lab, lattice } from './index.ts';
 import './jest.ts';

@@ -1,11 +1,11 @@
 /**
  * A disk of the lab: ext4 on a loop device, which can be full or lose its power. Its scripts need root on Linux. They
- * run in a helper container (./containers/disks.ts).
+ * run in a helper container (./docker/disks.ts).
  *
  * `mount -o loop` sets the device's autoclear flag, so the kernel frees the device with its last mount. No clean-up has
  * to know about it.
  */
-import { Serial } from '../kernel/serial.ts';
+import { Serial } from '../core/util/serial.ts';
 
 /** Runs a script with `bash -e`, and `args` as $1 and so on. @returns its output. Throws if it fails. */
 export type Bash = (script: string, ...args: readonly string[]) => Promise<string>;

@@ -2,7 +2,7 @@
  * What faults can do to a real node besides killing, stopping and freezing it. Processes and containers each have their
  * own way.
  */
-import type { ClusterNode, NodeState } from '../kernel/cluster.ts';
+import type { ClusterNode, NodeState } from '../core/cluster.ts';
 import type { Disk } from './disk.ts';
 
 /** `silent`: the connection was accepted and nothing came. `refused`: there was no connection. */

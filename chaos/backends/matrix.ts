@@ -2,7 +2,7 @@
  * A matrix of probes, which must find exactly the connections that all active faults intend to be dead. On a busy
  * machine, a single answer may be late.
  */
-import type { Check } from '../kernel/fault.ts';
+import type { Check } from '../core/fault.ts';
 
 const LOOKS_MAX = 3;
 

@@ -2,8 +2,8 @@
  * Opens a cluster in any backend. A backend's code is loaded only when it is used: testcontainers alone takes half a
  * second.
  */
-import type { ClusterOptions, LabBackend, Backend } from '../kernel/cluster.ts';
-import type { ContainerSite } from './containers/lattice.ts';
+import type { ClusterOptions, LabBackend, Backend } from '../core/cluster.ts';
+import type { ContainerSite } from './docker/lattice.ts';
 import type { ProcessClusterOptions, ProcessSite } from './processes/cluster.ts';
 import type { SimulatedSite } from './simulated/cluster.ts';
 
@@ -24,7 +24,7 @@ export async function openSite(
 ): Promise<AnySite> {
   switch (backend) {
     case 'containers':
-      return (await import('./containers/lattice.ts')).startContainerCluster(options);
+      return (await import('./docker/lattice.ts')).startContainerCluster(options);
     case 'processes':
       return (await import('./processes/cluster.ts')).startProcessCluster(options);
     case 'simulated':

@@ -9,6 +9,6 @@ if (subject === undefined)
 
 if ((await text(process.stdin)) !== DISMISSED) {
   // Loaded only now: this keeps a waiting reaper cheap.
-  if (backend === 'containers') await (await import('./containers/continue.ts')).continueContainers(subject);
+  if (backend === 'containers') await (await import('./docker/continue.ts')).continueContainers(subject);
   else continueProcesses(subject);
 }

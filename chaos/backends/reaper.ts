@@ -9,7 +9,7 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { IS_PACKAGED } from '../kernel/program.ts';
+import { IS_PACKAGED } from '../core/util/program.ts';
 
 const PROGRAM = fileURLToPath(
   new URL(IS_PACKAGED ? './reaper-process.mjs' : './reaper-process.ts', import.meta.url),

@@ -2,7 +2,7 @@
  * A cluster as its backend made it: the machines, how to talk to their nodes, and which equipment for faults this
  * machine has. `breakable` (../faults/cluster.ts) turns it into a `LabCluster`.
  */
-import type { ClusterNode, LabBackend, Machines } from '../kernel/cluster.ts';
+import type { ClusterNode, LabBackend, Machines } from '../core/cluster.ts';
 import type { NodeClient } from './client.ts';
 
 /** The two ways between nodes, each with a port of its own. */

@@ -1,8 +1,8 @@
 /** Watches a node start from outside: first it answers `/health`, later its API serves. */
 import { LatticeClient } from './client.ts';
 import { START_ANSWER_LIMIT_MS } from './ask-node.ts';
-import { poll } from '../kernel/poll.ts';
-import type { StartReport } from '../kernel/cluster.ts';
+import { poll } from '../core/util/poll.ts';
+import type { StartReport } from '../core/cluster.ts';
 
 export interface StartWatch {
   readonly url: () => string;

@@ -1,6 +1,6 @@
 /** The demo's command line: pure, so that every mistake in it can be tested. */
 import { parseArgs } from 'node:util';
-import { errorMessage } from '../kernel/error-message.ts';
+import { errorMessage } from '../core/util/error-message.ts';
 import { languageOf } from '../../dashboard/language.ts';
 import type { Language } from '../../dashboard/language.ts';
 import { DEMO_WORDS } from './demo-words.ts';

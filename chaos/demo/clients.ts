@@ -1,6 +1,6 @@
 /** One HTTP client per node of a cluster, for everything in the demo that talks to it. */
 import { LatticeClient } from '../backends/client.ts';
-import type { ClusterNode } from '../kernel/cluster.ts';
+import type { ClusterNode } from '../core/cluster.ts';
 import type { Cluster } from '../faults/cluster.ts';
 import { answerTimeoutMs } from './pace.ts';
 

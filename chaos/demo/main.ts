@@ -5,18 +5,18 @@
  * However it ends (verdict, error, Ctrl-C), it closes its cluster first. If it is killed, the nodes end by themselves.
  */
 import { randomBytes } from 'node:crypto';
-import { errorMessage } from '../kernel/error-message.ts';
+import { errorMessage } from '../core/util/error-message.ts';
 import { figuresOf } from '../../dashboard/page/format.ts';
 import { buildPage } from '../../dashboard/build.ts';
 import type { PageFiles } from '../../dashboard/build.ts';
-import { NodeStartError } from '../kernel/cluster.ts';
+import { NodeStartError } from '../core/cluster.ts';
 import type { Cluster } from '../faults/cluster.ts';
 import { breakable, openCluster } from '../faults/cluster.ts';
-import { endProcess } from '../end-process.ts';
+import { endProcess } from '../core/util/end-process.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
 import { gather } from './gathering.ts';
-import { listenForInterrupts } from '../kernel/interrupt.ts';
+import { listenForInterrupts } from '../core/util/interrupt.ts';
 import { isCrowd, settingsFor } from './pace.ts';
 import { playTour } from './room/once.ts';
 import { openRoom, withLedger } from './room/open.ts';
@@ -81,7 +81,7 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
     }
     case 'compose': {
       // Loaded only here, so that a start without Docker does not wait for it.
-      const { adoptComposeCluster } = await import('../backends/containers/adopted.ts');
+      const { adoptComposeCluster } = await import('../backends/docker/adopted.ts');
       const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
       const site = await adoptComposeCluster({ project: project === '' ? null : project, runId });
       return breakable(site);

@@ -9,7 +9,7 @@ import { parseDatedEvent, parseSnapshot } from '../../dashboard/wire.ts';
 import { readSse } from '../../dashboard/sse.ts';
 import type { ViewEvent } from '../../dashboard/view.ts';
 import type { LatticeEvent } from '../../node/protocol/events.ts';
-import type { ClusterNode } from '../kernel/cluster.ts';
+import type { ClusterNode } from '../core/cluster.ts';
 import type { Cluster } from '../faults/cluster.ts';
 import type { Clients } from './clients.ts';
 import { pauseBetween } from './pace.ts';

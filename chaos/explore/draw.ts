@@ -4,8 +4,8 @@
  *
  * @see Groce, Zhang, Eide, Chen, Regehr: Swarm Testing, ISSTA 2012
  */
-import { oneOf } from '../kernel/seeded.ts';
-import type { Layout } from '../scenarios/scenario.ts';
+import { oneOf } from '../core/util/seeded.ts';
+import type { Layout } from '../core/scenario/scenario.ts';
 
 /**
  *     calm       after a recovery, with no other fault

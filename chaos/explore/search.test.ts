@@ -1,5 +1,5 @@
 import { LATTICE } from '../lattice/target.ts';
-import { scheduleOf } from '../runner/run.ts';
+import { scheduleOf } from '../core/run/run.ts';
 import { choicesOf, KINDS, MOMENTS } from './draw.ts';
 import type { Drawn, KindName } from './draw.ts';
 import { Search } from './search.ts';

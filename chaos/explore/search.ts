@@ -4,8 +4,8 @@
  * A crash or a missed recovery is examined last, because it would hide the worse failures.
  */
 import { ddmin } from '../../sim/ddmin.ts';
-import { seeded } from '../kernel/seeded.ts';
-import type { Verdict } from '../kernel/verdict.ts';
+import { seeded } from '../core/util/seeded.ts';
+import type { Verdict } from '../core/verdict.ts';
 import { drawRun, inWords } from './draw.ts';
 import type { Choice, Drawn } from './draw.ts';
 

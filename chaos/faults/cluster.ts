@@ -1,8 +1,8 @@
 /** A cluster that can be broken: a site of one of the backends, and the faults that are possible on it. */
-import type { LabBackend, Backend } from '../kernel/cluster.ts';
-import { FaultUnsupportedError } from '../kernel/fault.ts';
-import type { Fault } from '../kernel/fault.ts';
-import type { ComposeCluster } from '../backends/containers/cluster.ts';
+import type { LabBackend, Backend } from '../core/cluster.ts';
+import { FaultUnsupportedError } from '../core/fault.ts';
+import type { Fault } from '../core/fault.ts';
+import type { ComposeCluster } from '../backends/docker/cluster.ts';
 import { openSite } from '../backends/open.ts';
 import type { AnySite, OpenOptions } from '../backends/open.ts';
 import type { Equipment, Site } from '../backends/site.ts';

@@ -3,10 +3,10 @@
  * container, mounts a file system, looks for a library.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { runOnce } from '../backends/containers/engine.ts';
-import { FAULTS_IMAGE } from '../backends/containers/image.ts';
-import { Disks } from '../backends/containers/disks.ts';
-import { renderTable } from '../backends/containers/nft.ts';
+import { runOnce } from '../backends/docker/engine.ts';
+import { FAULTS_IMAGE } from '../backends/docker/image.ts';
+import { Disks } from '../backends/docker/disks.ts';
+import { renderTable } from '../backends/docker/nft.ts';
 import { FULLY_EQUIPPED } from '../backends/site.ts';
 import type { Equipment } from '../backends/site.ts';
 import { whyNot } from './cluster.ts';

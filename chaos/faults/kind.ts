@@ -3,9 +3,9 @@
  * schema of a schedule, the trials, the doctor, docs/reference/faults.md, the checkers' excuses) reads it from here.
  */
 import type { z } from 'zod';
-import type { Fault } from '../kernel/fault.ts';
-import type { ContainerSite } from '../backends/containers/lattice.ts';
-import type { Block } from '../backends/containers/nft.ts';
+import type { Fault } from '../core/fault.ts';
+import type { ContainerSite } from '../backends/docker/lattice.ts';
+import type { Block } from '../backends/docker/nft.ts';
 import type { ProcessSite } from '../backends/processes/cluster.ts';
 import type { SimulatedSite } from '../backends/simulated/cluster.ts';
 import type { Equipment, Need, Site } from '../backends/site.ts';

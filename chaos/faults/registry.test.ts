@@ -1,4 +1,4 @@
-import { isolate } from './grudges.ts';
+import { isolate } from '../core/grudges.ts';
 import { FAULT_LABELS } from './labels.ts';
 import { FaultSpec, KINDS, namedBy, trialsFor } from './registry.ts';
 

@@ -3,7 +3,7 @@
  * schedule can be written down, replayed and shrunk. A new kind is a file in ./kinds and a line here.
  */
 import { z } from 'zod';
-import type { Preparation } from '../kernel/cluster.ts';
+import type { Preparation } from '../core/cluster.ts';
 import type { Breaking, Trial } from './kind.ts';
 import { bandwidth } from './kinds/bandwidth.ts';
 import { clock } from './kinds/clock.ts';

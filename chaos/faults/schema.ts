@@ -1,6 +1,6 @@
 /** Parts of the schemas that several kinds of fault share. */
 import { z } from 'zod';
-import { Name } from '../kernel/files.ts';
+import { Name } from '../core/util/files.ts';
 
 export const NODES_MAX = 20;
 
@@ -43,6 +43,6 @@ export function onLungs(lungs: Lungs): OnPorts {
   return lungs === 'both' ? {} : { ports: [lungs] };
 }
 
-/** For each node, the nodes whose packets it drops. ./grudges.ts builds these. */
+/** For each node, the nodes whose packets it drops. ../core/grudges.ts builds these. */
 export const grudges = z.record(nodeName, z.array(nodeName).max(NODES_MAX).readonly()).readonly();
 export type Grudges = z.infer<typeof grudges>;

@@ -1,9 +1,9 @@
 /** The steps of the lattice's scenarios that are no faults, by their verb. */
 import { z } from 'zod';
 import { namedBy } from '../faults/registry.ts';
-import type { Hold } from '../nemesis/driver.ts';
-import { endOf } from '../nemesis/schedule.ts';
-import type { ActionStep, Step } from '../nemesis/schedule.ts';
+import type { Hold } from '../core/driver.ts';
+import { endOf } from '../core/nemesis/schedule.ts';
+import type { ActionStep, Step } from '../core/nemesis/schedule.ts';
 import { intrude } from './probes/intruder.ts';
 import { settle } from './settle.ts';
 import type { Play } from './steps.ts';

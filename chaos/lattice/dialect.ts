@@ -1,8 +1,8 @@
 /** What the lattice adds to the scenario format: its nodes, its checkers, its settings and its actions. */
 import { z } from 'zod';
 import { budgets } from './checkers/budgets.ts';
-import { Duration } from '../kernel/files.ts';
-import type { Dialect } from '../scenarios/scenario.ts';
+import { Duration } from '../core/util/files.ts';
+import type { Dialect } from '../core/scenario/scenario.ts';
 import { ACTIONS, problemOfActions } from './actions.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import { availability } from './checkers/availability.ts';

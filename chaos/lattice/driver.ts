@@ -4,11 +4,11 @@
  */
 import { isLinkedWithAll } from '../backends/linked.ts';
 import type { LabCluster } from '../faults/cluster.ts';
-import { RECOVERY } from '../history/measures.ts';
-import { budgetOf } from '../history/properties.ts';
-import type { Driver, FaultWatch, Injection } from '../nemesis/driver.ts';
-import type { Schedule } from '../nemesis/schedule.ts';
-import type { Lab } from '../nemesis/lab.ts';
+import { RECOVERY } from '../core/history/measures.ts';
+import { budgetOf } from '../core/history/properties.ts';
+import type { Driver, FaultWatch, Injection } from '../core/driver.ts';
+import type { Schedule } from '../core/nemesis/schedule.ts';
+import type { Lab } from '../core/lab.ts';
 import { ACTIONS } from './actions.ts';
 import { Clients } from './workloads/clients.ts';
 import { Payers } from './ledger/payers.ts';

@@ -2,10 +2,10 @@
  * What is measured of a single fault, while it is in force and when it is lifted. Faults that overlap others are not
  * measured, because their times would mean nothing. Checkers compare the times with their budgets.
  */
-import { isCut } from '../faults/grudges.ts';
+import { isCut } from '../core/grudges.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { lungsOf } from '../faults/schema.ts';
-import { modeAfterCut } from '../history/measures.ts';
+import { modeAfterCut } from '../core/history/measures.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import type { Play } from './steps.ts';
 import { until } from './steps.ts';

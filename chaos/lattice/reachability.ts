@@ -11,10 +11,10 @@ import {
   isAnythingUnproven,
   isBlurred,
   isReachable,
-} from '../checkers/windows.ts';
-import type { FaultWindow } from '../checkers/windows.ts';
-import { split } from '../faults/grudges.ts';
-import type { HistoryLine, LineOf } from '../history/line.ts';
+} from './checkers/windows.ts';
+import type { FaultWindow } from './checkers/windows.ts';
+import { split } from '../core/grudges.ts';
+import type { HistoryLine, LineOf } from '../core/history/line.ts';
 import { limitMs } from './budgets.ts';
 
 export interface Situation {

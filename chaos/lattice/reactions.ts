@@ -1,9 +1,9 @@
 /**
  * Watches how the nodes react to each fault: their modes, the lung that carries, and the probes that go with the fault.
  */
-import { allOrFirstError } from '../kernel/settle.ts';
-import type { Claims } from '../history/properties.ts';
-import type { Injection } from '../nemesis/driver.ts';
+import { allOrFirstError } from '../core/util/settle.ts';
+import type { Claims } from '../core/history/properties.ts';
+import type { Injection } from '../core/driver.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import { ask } from './probes/probe.ts';
 import type { ProbeSteps } from './probes/probe.ts';

@@ -1,8 +1,8 @@
 /** What the lattice's driver works with: the lab, a client for every node, and an observer of their status. */
 import { LatticeClient } from '../backends/client.ts';
 import type { LabCluster } from '../faults/cluster.ts';
-import { Serial } from '../kernel/serial.ts';
-import type { Lab } from '../nemesis/lab.ts';
+import { Serial } from '../core/util/serial.ts';
+import type { Lab } from '../core/lab.ts';
 import { Reachability } from './reachability.ts';
 import type { Member } from './workloads/member.ts';
 import { Observer } from './workloads/observer.ts';

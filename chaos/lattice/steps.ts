@@ -3,12 +3,12 @@
  * broken node and not a slow machine; budgets judge how fast it was.
  */
 import { isLinkedWithAll } from '../backends/linked.ts';
-import { poll } from '../kernel/poll.ts';
+import { poll } from '../core/util/poll.ts';
 import { readFinal, untilExpired } from './final-reads.ts';
 import type { Payers } from './ledger/payers.ts';
 import type { Fact, UniqueFacts } from './workloads/unique-facts.ts';
 import type { Member } from './workloads/member.ts';
-import { LimitExceededError } from '../nemesis/lab.ts';
+import { LimitExceededError } from '../core/lab.ts';
 import type { Stage } from './stage.ts';
 
 const STEADY_LIMIT_MS = 60_000;

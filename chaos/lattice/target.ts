@@ -1,12 +1,12 @@
 /** The lattice as a target of the lab. */
-import { nodeImageOf } from '../backends/containers/image.ts';
+import { nodeImageOf } from '../backends/docker/image.ts';
 import type { OpenOptions } from '../backends/open.ts';
 import { openLabCluster } from '../faults/cluster.ts';
 import { preparationFor } from '../faults/registry.ts';
-import { PromiseId } from '../kernel/promises.ts';
-import { specsOf } from '../nemesis/schedule.ts';
-import type { Target } from '../runner/target.ts';
-import { readScenarioFile, scenarioOf } from '../scenarios/file.ts';
+import { PromiseId } from '../core/util/promises.ts';
+import { specsOf } from '../core/nemesis/schedule.ts';
+import type { Target } from '../core/target.ts';
+import { readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
 import { DIALECT } from './dialect.ts';
 import { LatticeDriver } from './driver.ts';
 import { TRANSLATIONS } from './portuguese.ts';

@@ -5,9 +5,9 @@
  */
 import { createHash } from 'node:crypto';
 import { TRIAL_KEYS } from '../backends/trial-keys.ts';
-import type { LineOf } from '../history/line.ts';
-import { errorMessage } from '../kernel/error-message.ts';
-import { poll } from '../kernel/poll.ts';
+import type { LineOf } from '../core/history/line.ts';
+import { errorMessage } from '../core/util/error-message.ts';
+import { poll } from '../core/util/poll.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
 import type { Play } from './steps.ts';

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import net from 'node:net';
 import path from 'node:path';
 import { HTTP_PORT, P2P_PORT } from '../backends/ports.ts';
-import type { ContainerSite } from '../backends/containers/lattice.ts';
+import type { ContainerSite } from '../backends/docker/lattice.ts';
 import type { AnySite } from '../backends/open.ts';
 import type { ProcessSite } from '../backends/processes/cluster.ts';
 import type { SimulatedSite } from '../backends/simulated/cluster.ts';

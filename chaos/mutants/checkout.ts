@@ -16,8 +16,8 @@ import {
 import os from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../backends/containers/image.ts';
-import type { Backend } from '../kernel/cluster.ts';
+import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../backends/docker/image.ts';
+import type { Backend } from '../core/cluster.ts';
 import type { Build } from '../lattice/target.ts';
 import { edited, pointsIn } from './edits.ts';
 import type { Edit } from './edits.ts';

@@ -2,14 +2,14 @@
  * Measures the lab's mutation score: builds each mutant, and plays the scenario that must catch it. The same scenarios
  * run first on the sound node, because otherwise a lab that fails everything would score best.
  */
-import type { Backend } from '../kernel/cluster.ts';
-import { errorMessage } from '../kernel/error-message.ts';
-import type { Verdict } from '../kernel/verdict.ts';
+import type { Backend } from '../core/cluster.ts';
+import { errorMessage } from '../core/util/error-message.ts';
+import type { Verdict } from '../core/verdict.ts';
 import { GATE } from '../lattice/scenarios/index.ts';
 import { lattice, type Build } from '../lattice/target.ts';
-import { makeRunDirectory, newRunId, writeJson, FILES } from '../runner/run-directory.ts';
-import { run } from '../runner/run.ts';
-import type { Scenario } from '../scenarios/scenario.ts';
+import { makeRunDirectory, newRunId, writeJson, FILES } from '../core/run/run-directory.ts';
+import { run } from '../core/run/run.ts';
+import type { Scenario } from '../core/scenario/scenario.ts';
 import { withCheckout } from './checkout.ts';
 import type { Mutant } from './mutants.ts';
 

@@ -1,10 +1,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
-import { PromiseId } from '../kernel/promises.ts';
+import { PromiseId } from '../core/util/promises.ts';
 import { GATE } from '../lattice/scenarios/index.ts';
 import { LATTICE } from '../lattice/target.ts';
-import { checkersOf } from '../runner/judgement.ts';
+import { checkersOf } from '../core/run/judgement.ts';
 import { copyTo } from './checkout.ts';
 import { edited } from './edits.ts';
 import { hunt } from './hunt.ts';

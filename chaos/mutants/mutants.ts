@@ -2,8 +2,8 @@
  * Nodes with a planted bug. A lab that passes everything proves nothing: each mutant must fail a scenario of the gate,
  * in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
  */
-import type { Backend } from '../kernel/cluster.ts';
-import type { PromiseId } from '../kernel/promises.ts';
+import type { Backend } from '../core/cluster.ts';
+import type { PromiseId } from '../core/util/promises.ts';
 import {
   dropsAcknowledged,
   lastWriterWins,

@@ -1,5 +1,5 @@
 /** The results of the mutants, as plain text. */
-import { table } from '../reports/text.ts';
+import { table } from '../report/text.ts';
 import type { Hunt, Outcome } from './hunt.ts';
 
 /** The outcome of one mutant, or of a control run on the sound node. */

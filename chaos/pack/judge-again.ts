@@ -4,21 +4,21 @@
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { CheckResult } from '../checkers/checker.ts';
-import { HistoryUnreadableError, readHistory } from '../history/read.ts';
-import type { Properties } from '../history/properties.ts';
-import type { HistoryLine, LineOf } from '../history/line.ts';
-import { Name } from '../kernel/files.ts';
-import { isOfTarget } from '../reports/results.ts';
-import type { Results } from '../reports/results.ts';
-import { ANY_TARGET } from '../targets/dialect.ts';
-import { FILES, readEvidence, readResults, RunUnreadableError } from '../runner/run-directory.ts';
-import { checkersOf, Judgement as HistoryJudgement } from '../runner/judgement.ts';
+import type { CheckResult } from '../core/checker.ts';
+import { HistoryUnreadableError, readHistory } from '../core/history/read.ts';
+import type { Properties } from '../core/history/properties.ts';
+import type { HistoryLine, LineOf } from '../core/history/line.ts';
+import { Name } from '../core/util/files.ts';
+import { isOfTarget } from '../core/run/results.ts';
+import type { Results } from '../core/run/results.ts';
+import { ANY_TARGET } from '../compose/dialect.ts';
+import { FILES, readEvidence, readResults, RunUnreadableError } from '../core/run/run-directory.ts';
+import { checkersOf, Judgement as HistoryJudgement } from '../core/run/judgement.ts';
 import { DIALECT } from '../lattice/dialect.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
-import { unprovenOf, verdictOf } from '../runner/verdict.ts';
+import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
 import { differencesOfSteps, isSame } from './shipped.ts';
-import { readTrouble } from '../reports/trouble.ts';
+import { readTrouble } from '../core/run/trouble.ts';
 
 export interface Judgement {
   /** as recorded */

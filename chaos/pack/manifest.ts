@@ -3,7 +3,7 @@
  * that is signed (manifest.sig, by the key in signer.pem), so `cosign verify-blob` and sha256sum can check a pack.
  */
 import { z } from 'zod';
-import { Verdict } from '../kernel/verdict.ts';
+import { Verdict } from '../core/verdict.ts';
 
 export const MANIFEST = { text: 'manifest.json', signature: 'manifest.sig', signer: 'signer.pem' } as const;
 

@@ -1,11 +1,11 @@
 /** A run that passed under the name of a shipped scenario must have played that scenario's steps. */
 import { isDeepStrictEqual } from 'node:util';
-import type { LineOf } from '../history/line.ts';
+import type { LineOf } from '../core/history/line.ts';
 import { DIALECT } from '../lattice/dialect.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
-import { isOfTarget } from '../reports/results.ts';
-import type { Results } from '../reports/results.ts';
-import { readOrder } from '../runner/run-directory.ts';
+import { isOfTarget } from '../core/run/results.ts';
+import type { Results } from '../core/run/results.ts';
+import { readOrder } from '../core/run/run-directory.ts';
 
 /** Their steps depend on what the machine supports, or on an image that the user names. None is in the gate. */
 const UNPREDICTABLE = ['random', 'ledger-random', 'rolling-upgrade'];

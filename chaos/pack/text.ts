@@ -1,7 +1,7 @@
 /** What `verify` prints about a pack that it has not refused. No line may begin with free text from the pack. */
-import { isOfTarget } from '../reports/results.ts';
-import type { Results } from '../reports/results.ts';
-import { oneLine, table } from '../reports/text.ts';
+import { isOfTarget } from '../core/run/results.ts';
+import type { Results } from '../core/run/results.ts';
+import { oneLine, table } from '../report/text.ts';
 import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
 import { hasEndedEarly } from './judge-again.ts';
 import type { Verified } from './verify.ts';

@@ -1,13 +1,13 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Story, NODES } from '../../test/support/lab/story.ts';
-import type { GateResults, Results } from '../reports/results.ts';
-import { readTrouble } from '../reports/trouble.ts';
+import type { GateResults, Results } from '../core/run/results.ts';
+import { readTrouble } from '../core/run/trouble.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { judgeAgain } from './judge-again.ts';
-import { verdictOf } from '../runner/verdict.ts';
-import { mapValues } from '../targets/project.ts';
+import { verdictOf } from '../core/run/verdict.ts';
+import { mapValues } from '../compose/project.ts';
 import { loadKey } from './key.ts';
 import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';

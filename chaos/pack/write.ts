@@ -5,8 +5,8 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar';
-import type { Verdict } from '../kernel/verdict.ts';
-import type { Environment } from '../reports/results.ts';
+import type { Verdict } from '../core/verdict.ts';
+import type { Environment } from '../core/run/results.ts';
 import type { SigningKey } from './key.ts';
 import { FILES_MAX, isPackable, MANIFEST, PACK_BYTES_MAX, renderManifest } from './manifest.ts';
 

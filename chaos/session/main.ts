@@ -1,9 +1,9 @@
 /** The process behind one `Lab` of the API (../api). It performs the calls, and cleans up when the test is gone. */
 import { inspect } from 'node:util';
 import type { Call, Reply } from '../api/protocol.ts';
-import { endProcess } from '../end-process.ts';
-import { errorMessage } from '../kernel/error-message.ts';
-import { UncaughtError } from '../kernel/interrupt.ts';
+import { endProcess } from '../core/util/end-process.ts';
+import { errorMessage } from '../core/util/error-message.ts';
+import { UncaughtError } from '../core/util/interrupt.ts';
 import { Session } from './session.ts';
 
 const CLEAN_UP_LIMIT_MS = 120_000;

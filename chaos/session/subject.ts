@@ -4,14 +4,14 @@ import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
 import { LATTICE_SERVICE } from '../backends/ports.ts';
 import { NODES_MAX } from '../faults/schema.ts';
-import { IS_PACKAGED } from '../kernel/program.ts';
+import { IS_PACKAGED } from '../core/util/program.ts';
 import { lattice } from '../lattice/target.ts';
-import type { RunOptions } from '../runner/run.ts';
-import { targetOf } from '../targets/open.ts';
-import { draftTarget } from '../targets/scaffold.ts';
-import { findSources, overrideOf } from '../targets/sources.ts';
-import { readDescription } from '../targets/target.ts';
-import type { Description } from '../targets/target.ts';
+import type { RunOptions } from '../core/run/run.ts';
+import { targetOf } from '../compose/open.ts';
+import { draftTarget } from '../compose/scaffold.ts';
+import { findSources, overrideOf } from '../compose/sources.ts';
+import { readDescription } from '../compose/target.ts';
+import type { Description } from '../compose/target.ts';
 
 type Options = Pick<RunOptions, 'signal' | 'progress'>;
 

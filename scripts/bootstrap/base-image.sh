@@ -4,7 +4,7 @@
 #   aethel/base:24     Debian (debootstrap, slimmed) + the pinned Node binary and npm, both from the npm registry
 #   aethel/faults:1    the same plus nftables and iproute2: the side container that loads network faults
 #
-# With a registry, use node:24-bookworm-slim and chaos/backends/containers/faults.Dockerfile instead. This script is for
+# With a registry, use node:24-bookworm-slim and chaos/backends/docker/faults.Dockerfile instead. This script is for
 # machines that reach only a Debian mirror and an npm registry. If the machine trusts certificates that Debian does not
 # know (a proxy that intercepts TLS), the image trusts them too; otherwise containers could not reach the npm registry.
 # Do not publish such an image.
@@ -17,7 +17,7 @@ readonly BASE_LABEL=aethel.base.version FAULTS_LABEL=aethel.faults.version
 
 SCRIPT=$(readlink -f "${BASH_SOURCE[0]}")
 REPO=$(readlink -f "$(dirname "$SCRIPT")/../..")
-FAULTS_DOCKERFILE=$REPO/chaos/backends/containers/faults.Dockerfile
+FAULTS_DOCKERFILE=$REPO/chaos/backends/docker/faults.Dockerfile
 
 TAG=aethel/base:24
 FAULTS_TAG=aethel/faults:1

@@ -1,7 +1,7 @@
 /** docs/reference/lab-commands.md: the lab's command line, from the program that parses it. */
 import { Help } from 'commander';
 import type { Command } from 'commander';
-import { EXITS, programOf } from '../../chaos/cli.ts';
+import { EXITS, programOf } from '../../chaos/cli/cli.ts';
 import { code, page, table } from './markdown.ts';
 
 export function labCommandsPage(): string {

@@ -1,6 +1,6 @@
 /** Checks that the two nodes have met: each hears the other over P2P, a write on A shows on B, and roots match. */
 import { LatticeClient, NodeUnreachableError } from '../../chaos/backends/client.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { NodeEndedError } from './child.ts';
 import type { NodeChild } from './child.ts';
 import { urlOf } from './settings.ts';

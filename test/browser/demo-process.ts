@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 
 const MAIN = fileURLToPath(new URL('../../chaos/demo/main.ts', import.meta.url));
 /** Five nodes on a busy machine, and the page's first build. */

@@ -11,7 +11,7 @@ import { after, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import axeCore from 'axe-core';
 import type { Browser, Locator, Page } from 'playwright-core';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { startDemo } from './demo-process.ts';
 import type { DemoProcess } from './demo-process.ts';

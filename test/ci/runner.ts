@@ -5,8 +5,8 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
-import { connectEngine } from '../../chaos/backends/containers/engine.ts';
-import { localBaseImage } from '../../chaos/backends/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/docker/engine.ts';
+import { localBaseImage } from '../../chaos/backends/docker/image.ts';
 import { docker, run } from '../secondday/docker.ts';
 import { deferCleanUp } from '../support/clean-up.ts';
 

@@ -2,7 +2,7 @@
  * What every store promises (node/ports.ts, `Storage`). Each implementation runs through this suite with a small world
  * that can restart it and damage what it kept.
  */
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import type { Storage, StoreBatch, StoreFault } from '../../node/ports.ts';
 import { StorageCorruptError, StorageFailedError } from '../../node/errors.ts';
 

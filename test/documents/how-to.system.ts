@@ -9,7 +9,7 @@ import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { SecureContextOptions } from 'node:tls';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { NodeClient } from '../../node/cli/node-client.ts';
 import { statusOf } from '../../node/cli/node-commands.ts';
 import { deferCleanUp } from '../support/clean-up.ts';

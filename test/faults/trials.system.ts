@@ -3,14 +3,14 @@
  * clients write. `heal` throws unless both are proven. What the doctor calls unsupported here is skipped.
  */
 import { Lab, lattice } from 'aethel-chaos';
-import { connectEngine, removeRun } from '../../chaos/backends/containers/engine.ts';
-import { ensureFaultsImage } from '../../chaos/backends/containers/image.ts';
+import { connectEngine, removeRun } from '../../chaos/backends/docker/engine.ts';
+import { ensureFaultsImage } from '../../chaos/backends/docker/image.ts';
 import { FULLY_EQUIPPED } from '../../chaos/backends/site.ts';
 import { whyNot } from '../../chaos/faults/cluster.ts';
 import { diagnoseContainers, diagnoseProcesses } from '../../chaos/faults/diagnosis.ts';
 import { trialsFor } from '../../chaos/faults/registry.ts';
 import type { FaultSpec } from '../../chaos/faults/registry.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { docker } from '../secondday/docker.ts';
 import { useNextImage } from './next-image.ts';
 

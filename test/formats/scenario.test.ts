@@ -2,11 +2,11 @@
 import path from 'node:path';
 import { DIALECT } from '../../chaos/lattice/dialect.ts';
 import { readOwnScenario } from '../../chaos/lattice/scenarios/index.ts';
-import type { Order } from '../../chaos/reports/results.ts';
-import { readOrder } from '../../chaos/runner/run-directory.ts';
-import { dialectOf } from '../../chaos/targets/dialect.ts';
-import { readGate } from '../../chaos/targets/scenarios.ts';
-import { readDescription } from '../../chaos/targets/target.ts';
+import type { Order } from '../../chaos/core/run/results.ts';
+import { readOrder } from '../../chaos/core/run/run-directory.ts';
+import { dialectOf } from '../../chaos/compose/dialect.ts';
+import { readGate } from '../../chaos/compose/scenarios.ts';
+import { readDescription } from '../../chaos/compose/target.ts';
 import { fixture, frozen } from './fixtures.ts';
 
 const OPTIONS = { seed: 7, rounds: 1, durationMs: null, supports: () => null };

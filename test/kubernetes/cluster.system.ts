@@ -4,8 +4,8 @@
  */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { connectEngine } from '../../chaos/backends/containers/engine.ts';
-import { ensureNodeImage, NODE_IMAGE } from '../../chaos/backends/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/docker/engine.ts';
+import { ensureNodeImage, NODE_IMAGE } from '../../chaos/backends/docker/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { deferCleanUp } from '../support/clean-up.ts';
 import { useSandbox } from '../support/sandbox.ts';

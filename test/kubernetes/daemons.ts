@@ -2,7 +2,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 
 const BUDGET_MS = 180_000;
 const LOG_LINES_SHOWN = 10;

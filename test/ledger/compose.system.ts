@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { deferCleanUp } from '../support/clean-up.ts';
 
 const ROOT = path.join(import.meta.dirname, '..', '..');

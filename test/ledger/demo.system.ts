@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { TOKEN_HEADER, type Command } from '../../dashboard/room/commands.ts';
 import { deferCleanUp } from '../support/clean-up.ts';
 

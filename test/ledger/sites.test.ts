@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openCluster, type Cluster } from '../../chaos/faults/cluster.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { Ledger, TWO_SITES, type LedgerProcess } from '../../chaos/lattice/ledger/sites.ts';
 import { LatticeClient, type Json } from '../../client/index.ts';
 import { Genesis } from '../../ledger/core/schema.ts';

@@ -6,7 +6,7 @@ import { SourceTextModule } from 'node:vm';
 import { ADVERSARIES } from '../../chaos/adversaries/table.ts';
 import { MUTANTS as LAB_MUTANTS } from '../../chaos/mutants/mutants.ts';
 import { edited, pointsIn } from '../../chaos/mutants/edits.ts';
-import { untrueCore } from '../../chaos/byzantine/untrue-core.ts';
+import { untrueCore } from '../../chaos/lattice/byzantine/untrue-core.ts';
 import { volume } from '../support/volume.ts';
 import { hunt } from './hunting.ts';
 import { MUTANTS } from './mutants.ts';

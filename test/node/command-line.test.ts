@@ -3,7 +3,7 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { CLUSTER_KEY } from '../support/cluster-keys.ts';
 import { freePort, startedNode, type NodeProcess, type StartedNode } from '../support/node-process.ts';
 

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { EntryResponse, WriteResponse } from '../../node/http/schemas.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { CLUSTER_KEY, freePort, NodeProcess } from '../support/node-process.ts';
 
 const VERIFIER = fileURLToPath(new URL('../../scripts/verify-proof.ts', import.meta.url));

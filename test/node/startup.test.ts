@@ -11,7 +11,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { SEED_BYTES } from '../../node/protocol/state/signature.ts';
 import { IDENTITY_FILE } from '../../node/storage/identity.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, occupy, until } from '../support/node-process.ts';

@@ -1,7 +1,7 @@
 /** `w=`: how many members have a write on disk before it is answered, on real processes. */
 import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
 import { LatticeClient } from '../../chaos/backends/client.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
 
 describe('a write that waits for members', () => {

@@ -1,7 +1,7 @@
 /** Zones on real processes: two nodes in Lisbon, one in Porto, and one without a zone. */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
 import { LatticeClient } from '../../client/index.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';

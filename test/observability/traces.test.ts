@@ -4,7 +4,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 

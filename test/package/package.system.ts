@@ -1,7 +1,7 @@
 /** One real release, and each of its files as users get it. Needs a Docker engine and npm's registry. */
 import { chmodSync, copyFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { VERSION } from '../../node/version.ts';
 import { deadLinks } from '../../scripts/docs/links.ts';
 import { ROOT } from '../../scripts/packing.ts';

@@ -1,5 +1,5 @@
 /** What every replica must hold: all that was acknowledged, each with its value, under one root. */
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import type { EntriesResponse } from '../../node/http/schemas.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 

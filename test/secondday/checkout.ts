@@ -2,8 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
 import path from 'node:path';
-import { CHECKOUT, NODE_IMAGE } from '../../chaos/backends/containers/image.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { CHECKOUT, NODE_IMAGE } from '../../chaos/backends/docker/image.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import { deferCleanUp } from '../support/clean-up.ts';
 import { newDirectory } from '../support/directory.ts';

@@ -4,7 +4,7 @@
  * nothing.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { keyUrl, talk, TIMEOUT_MS } from '../support/talk.ts';
 
 export type Quorum = '1' | 'majority' | 'zones:2';

@@ -8,7 +8,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { poll } from '../../chaos/kernel/poll.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { CLUSTER_KEY } from './cluster-keys.ts';
 import { newDirectory } from './directory.ts';

@@ -1,6 +1,6 @@
 /** Runs once before the tests on Docker (jest's globalSetup). Without a registry, projects build on the local image. */
-import { connectEngine } from '../../chaos/backends/containers/engine.ts';
-import { localBaseImage } from '../../chaos/backends/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/docker/engine.ts';
+import { localBaseImage } from '../../chaos/backends/docker/image.ts';
 import { makeDirectoryOfRun } from './directory.ts';
 
 export default async function setUpDocker(): Promise<void> {

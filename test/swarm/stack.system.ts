@@ -5,8 +5,8 @@
  * OLD_IMAGE names the image before the update. By default that is the image of this source under another name.
  */
 import path from 'node:path';
-import { connectEngine } from '../../chaos/backends/containers/engine.ts';
-import { ensureNodeImage, NODE_IMAGE } from '../../chaos/backends/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/docker/engine.ts';
+import { ensureNodeImage, NODE_IMAGE } from '../../chaos/backends/docker/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { useSandbox } from '../support/sandbox.ts';
 

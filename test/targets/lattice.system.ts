@@ -1,11 +1,11 @@
 /** The slots and the restart policy of docker-compose.yml must not mislead the lab. */
 import { LatticeClient } from '../../chaos/backends/client.ts';
-import type { LatticeNode } from '../../chaos/backends/containers/lattice-node.ts';
-import { startContainerCluster } from '../../chaos/backends/containers/lattice.ts';
-import type { ContainerSite } from '../../chaos/backends/containers/lattice.ts';
-import type { ClusterOptions, Death } from '../../chaos/kernel/cluster.ts';
-import { poll } from '../../chaos/kernel/poll.ts';
-import { newRunId } from '../../chaos/runner/run-directory.ts';
+import type { LatticeNode } from '../../chaos/backends/docker/lattice-node.ts';
+import { startContainerCluster } from '../../chaos/backends/docker/lattice.ts';
+import type { ContainerSite } from '../../chaos/backends/docker/lattice.ts';
+import type { ClusterOptions, Death } from '../../chaos/core/cluster.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
+import { newRunId } from '../../chaos/core/run/run-directory.ts';
 
 it('keeps each name with its identity, although all slots are free', async () => {
   // Without discovery a replica does not know its number, and would take the slot that was written last.

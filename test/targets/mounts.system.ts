@@ -3,8 +3,8 @@ import { readlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Lab } from 'aethel-chaos';
 import type { LabBuilder } from 'aethel-chaos';
-import { connectEngine } from '../../chaos/backends/containers/engine.ts';
-import { ensureFaultsImage, FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
+import { connectEngine } from '../../chaos/backends/docker/engine.ts';
+import { ensureFaultsImage, FAULTS_IMAGE } from '../../chaos/backends/docker/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { newDirectory } from '../support/directory.ts';
 

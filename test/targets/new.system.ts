@@ -2,9 +2,9 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
-import { connectEngine, listLabelled } from '../../chaos/backends/containers/engine.ts';
-import { FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
-import { scaffold } from '../../chaos/targets/scaffold.ts';
+import { connectEngine, listLabelled } from '../../chaos/backends/docker/engine.ts';
+import { FAULTS_IMAGE } from '../../chaos/backends/docker/image.ts';
+import { scaffold } from '../../chaos/compose/scaffold.ts';
 import { newDirectory } from '../support/directory.ts';
 import { lab, ROOT } from './lab.ts';
 

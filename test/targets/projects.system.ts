@@ -6,7 +6,7 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Lab } from 'aethel-chaos';
 import 'aethel-chaos/jest';
-import { FAULTS_IMAGE } from '../../chaos/backends/containers/image.ts';
+import { FAULTS_IMAGE } from '../../chaos/backends/docker/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { lab as chaos, scratch } from './lab.ts';
 

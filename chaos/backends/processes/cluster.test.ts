@@ -3,20 +3,20 @@ import { randomUUID } from 'node:crypto';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { FaultUnsupportedError } from '../../kernel/fault.ts';
-import type { Check } from '../../kernel/fault.ts';
+import { FaultUnsupportedError } from '../../core/fault.ts';
+import type { Check } from '../../core/fault.ts';
 import { breakable } from '../../faults/cluster.ts';
 import type { Breakable } from '../../faults/cluster.ts';
-import { isolate } from '../../faults/grudges.ts';
+import { isolate } from '../../core/grudges.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { onLungs, type Lungs } from '../../faults/schema.ts';
 import { startProcessCluster } from './cluster.ts';
 import { PID_SPACE } from '../pid-space.ts';
 import { DIRECTORY_PREFIX, readRunFile } from './run-file.ts';
 import type { ProcessSite } from './cluster.ts';
-import { NodeStartError } from '../../kernel/cluster.ts';
-import type { Death } from '../../kernel/cluster.ts';
-import { poll } from '../../kernel/poll.ts';
+import { NodeStartError } from '../../core/cluster.ts';
+import type { Death } from '../../core/cluster.ts';
+import { poll } from '../../core/util/poll.ts';
 
 const FAKE = fileURLToPath(new URL('../../../test/support/lab/fake-node.ts', import.meta.url));
 

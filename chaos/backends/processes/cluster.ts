@@ -20,7 +20,7 @@ import { Reaper } from '../reaper.ts';
 import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
 import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from './run-file.ts';
-import type { CloseReport, ClusterOptions } from '../../kernel/cluster.ts';
+import type { CloseReport, ClusterOptions } from '../../core/cluster.ts';
 
 export interface ProcessClusterOptions extends ClusterOptions {
   /** one per node; default: free ports */

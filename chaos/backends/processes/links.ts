@@ -3,10 +3,10 @@
  * proxy as a node would, and must find exactly what all faults together intend.
  */
 import net from 'node:net';
-import type { Check } from '../../kernel/fault.ts';
+import type { Check } from '../../core/fault.ts';
 import type { Condition, TcpProxy } from './proxy.ts';
 import { checkMatrix } from '../matrix.ts';
-import type { Reach } from '../containers/sidecar.ts';
+import type { Reach } from '../docker/sidecar.ts';
 import type { Lung } from '../site.ts';
 
 /** The path that `from` uses to dial `to` over one lung. */

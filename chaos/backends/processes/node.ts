@@ -11,9 +11,9 @@ import type { Answer, Hogs, LabNode, ProcessStatus } from '../lab-node.ts';
 import { ask } from '../ask-node.ts';
 import { spawnBusy } from './busy.ts';
 import { isCrash } from '../crash.ts';
-import { poll } from '../../kernel/poll.ts';
-import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
-import type { Death, NodeState, StartReport, StopReport } from '../../kernel/cluster.ts';
+import { poll } from '../../core/util/poll.ts';
+import { endOfLog, NodeStartError } from '../../core/cluster.ts';
+import type { Death, NodeState, StartReport, StopReport } from '../../core/cluster.ts';
 import { watchStart } from '../watch-start.ts';
 
 const REDIRECT = new URL('./redirect.ts', import.meta.url).href;

@@ -1,11 +1,11 @@
 import net from 'node:net';
 import { once } from 'node:events';
-import { poll } from '../../kernel/poll.ts';
+import { poll } from '../../core/util/poll.ts';
 import { TcpProxy } from './proxy.ts';
 import { strainOf } from '../../faults/kinds/partition.ts';
 import { LinkFault } from '../../faults/injectors/links.ts';
 import { Links } from './links.ts';
-import { oneWay, isolate } from '../../faults/grudges.ts';
+import { oneWay, isolate } from '../../core/grudges.ts';
 import type { Grudges } from '../../faults/schema.ts';
 
 const CUT = { silence: 'both' } as const;

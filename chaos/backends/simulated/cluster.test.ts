@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { run } from '../../runner/run.ts';
+import { run } from '../../core/run/run.ts';
 import { LATTICE } from '../../lattice/target.ts';
 import { SCENARIOS } from '../../lattice/scenarios/index.ts';
 import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';

@@ -18,7 +18,7 @@ import type {
   NodeState,
   StartReport,
   StopReport,
-} from '../../kernel/cluster.ts';
+} from '../../core/cluster.ts';
 import { SimulatedClient } from './client.ts';
 import { VirtualTime } from './time.ts';
 

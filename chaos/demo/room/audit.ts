@@ -5,8 +5,8 @@
 import { z } from 'zod';
 import { isViolated } from '../../../dashboard/room/model.ts';
 import type { TallyView } from '../../../dashboard/room/model.ts';
-import { errorMessage } from '../../kernel/error-message.ts';
-import { poll } from '../../kernel/poll.ts';
+import { errorMessage } from '../../core/util/error-message.ts';
+import { poll } from '../../core/util/poll.ts';
 import type { Ledger, Report, Transfer } from '../../lattice/ledger/sites.ts';
 import { ISSUED } from './payers.ts';
 import type { Payers } from './payers.ts';

@@ -2,16 +2,16 @@
  * The active faults of the control room. It injects, checks and lifts them one at a time, in the order of the requests,
  * so that two faults never change one link at the same time. The faults themselves are the lab's (chaos/faults).
  */
-import { errorMessage } from '../../kernel/error-message.ts';
+import { errorMessage } from '../../core/util/error-message.ts';
 import type { CutLung, FaultDeed, FaultView, RoomEvent } from '../../../dashboard/room/model.ts';
-import type { ClusterNode } from '../../kernel/cluster.ts';
+import type { ClusterNode } from '../../core/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
-import { isCut, split } from '../../faults/grudges.ts';
-import type { Evidence, Fault } from '../../kernel/fault.ts';
+import { isCut, split } from '../../core/grudges.ts';
+import type { Evidence, Fault } from '../../core/fault.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { coversPort, onLungs } from '../../faults/schema.ts';
-import { hold } from '../../nemesis/hold.ts';
-import type { Held } from '../../nemesis/hold.ts';
+import { hold } from '../../core/nemesis/hold.ts';
+import type { Held } from '../../core/nemesis/hold.ts';
 import { RoomRefusal } from './server.ts';
 
 interface ActiveFault {

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import type { PageFiles } from '../../../dashboard/build.ts';
 import type { Cluster } from '../../faults/cluster.ts';
-import type { Death } from '../../kernel/cluster.ts';
+import type { Death } from '../../core/cluster.ts';
 import { Ledger } from '../../lattice/ledger/sites.ts';
 import type { DemoWords } from '../demo-words.ts';
 import { Feed } from './feed.ts';

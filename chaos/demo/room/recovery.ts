@@ -4,7 +4,7 @@
  * that long.
  */
 import type { FaultDeed, FaultView, Recovery, RoomEvent } from '../../../dashboard/room/model.ts';
-import type { ClusterNode } from '../../kernel/cluster.ts';
+import type { ClusterNode } from '../../core/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import type { Clients } from '../clients.ts';
 import { pauseBetween } from '../pace.ts';

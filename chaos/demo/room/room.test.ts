@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { RoomEvent } from '../../../dashboard/room/model.ts';
 import { faultsInForce } from '../../../dashboard/room/reduce.ts';
-import { poll } from '../../kernel/poll.ts';
+import { poll } from '../../core/util/poll.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import { openCluster } from '../../faults/cluster.ts';
 import { Ledger } from '../../lattice/ledger/sites.ts';

@@ -2,13 +2,13 @@
  * The control room behind the page: it watches a cluster, lets payers use its ledger, and carries out the page's
  * commands. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
-import { errorMessage } from '../../kernel/error-message.ts';
-import { poll } from '../../kernel/poll.ts';
+import { errorMessage } from '../../core/util/error-message.ts';
+import { poll } from '../../core/util/poll.ts';
 import type { Command } from '../../../dashboard/room/commands.ts';
 import type { ConflictView, Layout, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
 import type { StatusSnapshot } from '../../../dashboard/view.ts';
-import type { ClusterNode } from '../../kernel/cluster.ts';
+import type { ClusterNode } from '../../core/cluster.ts';
 import type { Cluster } from '../../faults/cluster.ts';
 import type { EntryResponse } from '../../../node/http/schemas.ts';
 import type { Ledger } from '../../lattice/ledger/sites.ts';

@@ -6,7 +6,7 @@ import http from 'node:http';
 import { once } from 'node:events';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
-import { errorMessage } from '../../kernel/error-message.ts';
+import { errorMessage } from '../../core/util/error-message.ts';
 import { Command } from '../../../dashboard/room/commands.ts';
 import type { PageFiles } from '../../../dashboard/build.ts';
 import type { Feed } from './feed.ts';

@@ -1,7 +1,7 @@
 /** The room's commands on a slow machine. The nodes are stand-ins, and the time is virtual. */
 import type { ConflictView } from '../../../dashboard/room/model.ts';
 import type { Cluster } from '../../faults/cluster.ts';
-import { MACHINE_TIME } from '../../kernel/time.ts';
+import { MACHINE_TIME } from '../../core/util/time.ts';
 import type { LatticeClient } from '../../backends/client.ts';
 import { Clients } from '../clients.ts';
 import { layoutOf } from './layout.ts';

@@ -2,12 +2,12 @@
  * Network faults of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
-import { evidenceOf } from '../../kernel/fault.ts';
-import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
+import { evidenceOf } from '../../core/fault.ts';
+import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../core/fault.ts';
 import type { ProxyCounts } from '../../backends/processes/proxy.ts';
 import type { Demand, Link, Links } from '../../backends/processes/links.ts';
 import { IDLE_PORTS } from '../../backends/ports.ts';
-import { poll } from '../../kernel/poll.ts';
+import { poll } from '../../core/util/poll.ts';
 import { OWN_TRAFFIC } from './ruling.ts';
 import type { Way } from '../kind.ts';
 import type { ProcessSite } from '../../backends/processes/cluster.ts';

@@ -1,5 +1,5 @@
 /** A fault that kills or freezes nodes, and changes their disks meanwhile. It adds its evidence to that of the base. */
-import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
+import type { Check, Evidence, Fault, Injected } from '../../core/fault.ts';
 
 export interface Addition {
   readonly name: string;

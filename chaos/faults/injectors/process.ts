@@ -4,9 +4,9 @@
  */
 import { ANSWER_LIMIT_MS } from '../../backends/ask-node.ts';
 import type { Answer, Process, ProcessStatus } from '../../backends/lab-node.ts';
-import { evidenceOf, FaultError } from '../../kernel/fault.ts';
-import type { Check, Fault } from '../../kernel/fault.ts';
-import { poll } from '../../kernel/poll.ts';
+import { evidenceOf, FaultError } from '../../core/fault.ts';
+import type { Check, Fault } from '../../core/fault.ts';
+import { poll } from '../../core/util/poll.ts';
 import { onEach } from './together.ts';
 
 /** Times are ms since the epoch. */

@@ -2,14 +2,14 @@
  * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. The evidence is the table
  * as read back, the kernel's counters, and the matrix of probes before, during and after.
  */
-import { evidenceOf } from '../../kernel/fault.ts';
-import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
-import { poll } from '../../kernel/poll.ts';
-import { addressesOf, Lives, portsAt } from '../../backends/containers/network-rules.ts';
-import type { NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
-import { ruleCountOf } from '../../backends/containers/nft.ts';
-import type { Block, Pair } from '../../backends/containers/nft.ts';
-import type { Port } from '../../kernel/port.ts';
+import { evidenceOf } from '../../core/fault.ts';
+import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../core/fault.ts';
+import { poll } from '../../core/util/poll.ts';
+import { addressesOf, Lives, portsAt } from '../../backends/docker/network-rules.ts';
+import type { NetworkRules, RuledNode, Standing } from '../../backends/docker/network-rules.ts';
+import { ruleCountOf } from '../../backends/docker/nft.ts';
+import type { Block, Pair } from '../../backends/docker/nft.ts';
+import type { Port } from '../../core/util/port.ts';
 import type { ContainerWay } from '../kind.ts';
 import { coversPort } from '../schema.ts';
 import type { OnPorts } from '../schema.ts';

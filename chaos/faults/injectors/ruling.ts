@@ -1,6 +1,6 @@
 /** Describes a fault as nftables rules. ./rules.ts turns the description into a `Fault`. */
-import type { Check } from '../../kernel/fault.ts';
-import type { Demand, NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
+import type { Check } from '../../core/fault.ts';
+import type { Demand, NetworkRules, RuledNode, Standing } from '../../backends/docker/network-rules.ts';
 
 /** What a fault demands of the namespaces, and how it is proven beyond the rules themselves. */
 export interface Ruling extends Demand {

@@ -2,8 +2,8 @@
  * Faults of the simulated backend: packet rules, and failures of simulated machines. Evidence is the backend's own
  * state.
  */
-import { evidenceOf } from '../../kernel/fault.ts';
-import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
+import { evidenceOf } from '../../core/fault.ts';
+import type { Check, Evidence, Fault, Injected } from '../../core/fault.ts';
 import type { Host } from '../../../sim/host.ts';
 import type { SimulatedSite } from '../../backends/simulated/cluster.ts';
 import type { Way } from '../kind.ts';

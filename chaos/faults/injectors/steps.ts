@@ -1,7 +1,7 @@
 /** A fault with one step to inject it and one to lift it, each with its own proof. */
-import { poll } from '../../kernel/poll.ts';
-import { evidenceOf } from '../../kernel/fault.ts';
-import type { Check, Evidence, Fault, Injected } from '../../kernel/fault.ts';
+import { poll } from '../../core/util/poll.ts';
+import { evidenceOf } from '../../core/fault.ts';
+import type { Check, Evidence, Fault, Injected } from '../../core/fault.ts';
 
 export interface Steps {
   readonly name: string;

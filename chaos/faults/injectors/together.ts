@@ -1,7 +1,7 @@
 /** One fault on several nodes at once. It is in force when the last node has it, and proven when all are. */
-import { evidenceOf } from '../../kernel/fault.ts';
-import type { Evidence, EvidenceOptions, Fault, Injected } from '../../kernel/fault.ts';
-import { allOrFirstError } from '../../kernel/settle.ts';
+import { evidenceOf } from '../../core/fault.ts';
+import type { Evidence, EvidenceOptions, Fault, Injected } from '../../core/fault.ts';
+import { allOrFirstError } from '../../core/util/settle.ts';
 
 /** Combines one fault per named node into a single fault. The spec's schema guarantees at least one name. */
 export function onEach<T extends { readonly name: string }>(

@@ -1,8 +1,8 @@
 /** Limits the traffic into and out of nodes to a number of kilobytes per second. */
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
-import type { NetworkRules, RuledNode } from '../../backends/containers/network-rules.ts';
-import { bucketBytes } from '../../backends/containers/nft.ts';
+import type { Check } from '../../core/fault.ts';
+import type { NetworkRules, RuledNode } from '../../backends/docker/network-rules.ts';
+import { bucketBytes } from '../../backends/docker/nft.ts';
 import { HTTP_PORT } from '../../backends/ports.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules, pairsWith, portsOf } from '../injectors/rules.ts';

@@ -3,7 +3,7 @@
  * node and its libc. The monotonic clock stays right, as on a real machine.
  */
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
+import type { Check } from '../../core/fault.ts';
 import { CLOCK_READ_EVERY_MS } from '../../backends/lab-node.ts';
 import type { EquippedNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';

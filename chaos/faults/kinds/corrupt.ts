@@ -3,9 +3,9 @@
  * node may repair itself or refuse to start. If it refuses, it gets the undamaged file back, and the evidence says so.
  */
 import { z } from 'zod';
-import { NodeStartError } from '../../kernel/cluster.ts';
-import type { Check, Fault } from '../../kernel/fault.ts';
-import { seeded } from '../../kernel/seeded.ts';
+import { NodeStartError } from '../../core/cluster.ts';
+import type { Check, Fault } from '../../core/fault.ts';
+import { seeded } from '../../core/util/seeded.ts';
 import type { FaultKind, MakeBase } from '../kind.ts';
 import type { StatefulNode } from '../injectors/disks.ts';
 import { onTopOf, withChecks } from '../injectors/on-top.ts';

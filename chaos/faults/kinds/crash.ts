@@ -1,6 +1,6 @@
 /** Kills nodes the way the OOM killer would. The lab does not start them again: their restart policy must. */
 import { z } from 'zod';
-import type { ContainerNode } from '../../backends/containers/node.ts';
+import type { ContainerNode } from '../../backends/docker/node.ts';
 import type { FaultKind } from '../kind.ts';
 import { onProcesses } from '../injectors/process.ts';
 import type { ProcessSteps } from '../injectors/process.ts';

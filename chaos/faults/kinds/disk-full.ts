@@ -1,6 +1,6 @@
 /** Fills the disk of nodes to the last byte. The disk is a small file system that holds only their state. */
 import { z } from 'zod';
-import type { Check, Fault } from '../../kernel/fault.ts';
+import type { Check, Fault } from '../../core/fault.ts';
 import type { FaultKind } from '../kind.ts';
 import { disksOf } from '../injectors/disks.ts';
 import type { DiskUser, UsedDisk } from '../injectors/disks.ts';

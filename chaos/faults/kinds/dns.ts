@@ -1,8 +1,8 @@
 /** Drops the answers of the resolver: nodes cannot look up any name. */
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
-import { within } from '../../backends/containers/network-rules.ts';
-import type { NetworkRules } from '../../backends/containers/network-rules.ts';
+import type { Check } from '../../core/fault.ts';
+import { within } from '../../backends/docker/network-rules.ts';
+import type { NetworkRules } from '../../backends/docker/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules } from '../injectors/rules.ts';
 import type { Ruling } from '../injectors/ruling.ts';

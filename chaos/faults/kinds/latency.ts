@@ -1,12 +1,12 @@
 /** Delays links: everything arrives later, in order, by a fixed time plus or minus a jitter. */
 import { isIPv6 } from 'node:net';
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
-import { addressesOf } from '../../backends/containers/network-rules.ts';
-import type { NetworkRules, RuledNode, Standing } from '../../backends/containers/network-rules.ts';
-import type { DelayedPair, Pair } from '../../backends/containers/nft.ts';
+import type { Check } from '../../core/fault.ts';
+import { addressesOf } from '../../backends/docker/network-rules.ts';
+import type { NetworkRules, RuledNode, Standing } from '../../backends/docker/network-rules.ts';
+import type { DelayedPair, Pair } from '../../backends/docker/nft.ts';
 import { HTTP_PORT, P2P_PORT } from '../../backends/ports.ts';
-import { numberOf } from '../../kernel/port.ts';
+import { numberOf } from '../../core/util/port.ts';
 import type { Equipment } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../injectors/rules.ts';

@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
-import type { Check } from '../../kernel/fault.ts';
-import { poll } from '../../kernel/poll.ts';
+import type { Check } from '../../core/fault.ts';
+import { poll } from '../../core/util/poll.ts';
 import type { LabNode } from '../../backends/lab-node.ts';
 import type { Guest } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
@@ -71,7 +71,7 @@ function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFau
     name: 'liar',
     means: `an extra member that lies: ${lies.join(', ')}`,
     inject: async () => {
-      member = await cluster.grow({ program: 'chaos/byzantine/node.ts', env });
+      member = await cluster.grow({ program: 'chaos/lattice/byzantine/node.ts', env });
       // The fault is in force from the first lie on. The liar needs a link before it can send one.
       await poll(async () => ((await readLog()).missing.length < lies.length ? true : null), FIRST_LIE);
     },

@@ -2,7 +2,7 @@
  * Drops packets at random, between nodes only. The lab's own requests come from another address and are not dropped.
  */
 import { z } from 'zod';
-import type { RuledNode, Standing } from '../../backends/containers/network-rules.ts';
+import type { RuledNode, Standing } from '../../backends/docker/network-rules.ts';
 import type { FaultKind } from '../kind.ts';
 import { byRules, isBusy, pairsWith, portsInWords, portsOf } from '../injectors/rules.ts';
 import type { Counted, Ruling } from '../injectors/ruling.ts';

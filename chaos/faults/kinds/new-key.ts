@@ -3,9 +3,9 @@
  * when the fault is lifted. No node may be disturbed by it.
  */
 import { z } from 'zod';
-import type { ClusterNode } from '../../kernel/cluster.ts';
-import type { Check } from '../../kernel/fault.ts';
-import { poll } from '../../kernel/poll.ts';
+import type { ClusterNode } from '../../core/cluster.ts';
+import type { Check } from '../../core/fault.ts';
+import { poll } from '../../core/util/poll.ts';
 import type { KeyStep } from '../../backends/site.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../injectors/steps.ts';

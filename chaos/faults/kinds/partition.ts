@@ -1,14 +1,14 @@
 /** Cuts links: a node drops all packets of the nodes against which it holds a grudge, on some ports or all. */
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
-import { addressesOf } from '../../backends/containers/network-rules.ts';
-import type { RuledNode, Standing } from '../../backends/containers/network-rules.ts';
-import { OTHER_PORTS } from '../../backends/containers/nft.ts';
+import type { Check } from '../../core/fault.ts';
+import { addressesOf } from '../../backends/docker/network-rules.ts';
+import type { RuledNode, Standing } from '../../backends/docker/network-rules.ts';
+import { OTHER_PORTS } from '../../backends/docker/nft.ts';
 import type { Condition, ProxyCounts } from '../../backends/processes/proxy.ts';
 import type { Link } from '../../backends/processes/links.ts';
 import type { SimulatedSite } from '../../backends/simulated/cluster.ts';
 import type { Lung } from '../../backends/site.ts';
-import { bridge, oneWay, halves, holdsGrudge, isMutual, isolate, minorityThird } from '../grudges.ts';
+import { bridge, oneWay, halves, holdsGrudge, isMutual, isolate, minorityThird } from '../../core/grudges.ts';
 import type { FaultKind, Trial } from '../kind.ts';
 import { byLinks } from '../injectors/links.ts';
 import type { Strain } from '../injectors/links.ts';

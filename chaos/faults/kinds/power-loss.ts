@@ -3,8 +3,8 @@
  * holds only what was flushed. The evidence is a file that was written just before and not flushed: it must be gone.
  */
 import { z } from 'zod';
-import type { Fault } from '../../kernel/fault.ts';
-import { allOrFirstError } from '../../kernel/settle.ts';
+import type { Fault } from '../../core/fault.ts';
+import { allOrFirstError } from '../../core/util/settle.ts';
 import type { FaultKind, MakeBase } from '../kind.ts';
 import { disksOf } from '../injectors/disks.ts';
 import type { UsedDisk } from '../injectors/disks.ts';

@@ -1,6 +1,6 @@
 /** Restarts nodes at another address. The other nodes only know the old one and must find them again. */
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
+import type { Check } from '../../core/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
 import type { LabNode } from '../../backends/lab-node.ts';
 import type { FaultKind } from '../kind.ts';

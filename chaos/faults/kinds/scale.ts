@@ -1,7 +1,7 @@
 /** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
 import { z } from 'zod';
-import type { ClusterNode } from '../../kernel/cluster.ts';
-import type { Check } from '../../kernel/fault.ts';
+import type { ClusterNode } from '../../core/cluster.ts';
+import type { Check } from '../../core/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../injectors/steps.ts';

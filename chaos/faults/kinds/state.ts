@@ -6,11 +6,11 @@ import { crc32 } from 'node:zlib';
 import { z } from 'zod';
 import type { DiskImage } from '../../../sim/disk.ts';
 import type { Host } from '../../../sim/host.ts';
-import type { Check } from '../../kernel/fault.ts';
+import type { Check } from '../../core/fault.ts';
 import type { Breaking, MakeBase } from '../kind.ts';
 import type { StatefulNode } from '../injectors/disks.ts';
 import { onTopOf } from '../injectors/on-top.ts';
-import { allOrFirstError } from '../../kernel/settle.ts';
+import { allOrFirstError } from '../../core/util/settle.ts';
 import { nodes } from '../schema.ts';
 
 /** Checksums of a node's state and of its backup; '' if there is none. */

@@ -6,10 +6,10 @@
  *           older version need not read the state of a newer one
  */
 import { z } from 'zod';
-import type { Check } from '../../kernel/fault.ts';
+import type { Check } from '../../core/fault.ts';
 import { answers } from '../../backends/ask-node.ts';
-import type { LatticeNode } from '../../backends/containers/lattice-node.ts';
-import { NODE_IMAGE } from '../../backends/containers/image.ts';
+import type { LatticeNode } from '../../backends/docker/lattice-node.ts';
+import { NODE_IMAGE } from '../../backends/docker/image.ts';
 import type { FaultKind } from '../kind.ts';
 import { StepFault } from '../injectors/steps.ts';
 import { nodes } from '../schema.ts';

@@ -4,10 +4,10 @@
  * machine explains silence, but not refusals, so these have a tighter limit. Time in which the lab itself had stopped
  * the node, slowed it or filled its disk does not count.
  */
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
-import { excuses, FaultWindows } from '../../checkers/windows.ts';
-import type { HistoryLine } from '../../history/line.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
+import { excuses, FaultWindows } from './windows.ts';
+import type { HistoryLine } from '../../core/history/line.ts';
 import { limitMs } from '../budgets.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { isEnd } from './operations.ts';

@@ -1,5 +1,5 @@
 import { judge } from '../../../test/support/lab/judge.ts';
-import type { HistoryLine } from '../../history/line.ts';
+import type { HistoryLine } from '../../core/history/line.ts';
 import { budgets } from './budgets.ts';
 
 const FAILOVER = { what: 'a cut off → sync_mode HTTP', budgetMs: 1_500 };

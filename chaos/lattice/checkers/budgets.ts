@@ -3,10 +3,10 @@
  * nodes it is generous, because a budget is a p99 on a quiet machine; a miss below the limit is only counted. With
  * strict timing, real nodes must also meet their budgets, over enough samples.
  */
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Condition, Finding, Checking, Violation } from '../../checkers/checker.ts';
-import type { HistoryLine, LineOf } from '../../history/line.ts';
-import { RECOVERY, seriesOf } from '../../history/measures.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker, Condition, Finding, Checking, Violation } from '../../core/checker.ts';
+import type { HistoryLine, LineOf } from '../../core/history/line.ts';
+import { RECOVERY, seriesOf } from '../../core/history/measures.ts';
 import { limitMs } from '../budgets.ts';
 
 export const budgets: Checker = {

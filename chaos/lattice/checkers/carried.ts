@@ -3,9 +3,9 @@
  * them acknowledges becomes readable on the other within the limit. Nodes that were apart first get the time of a
  * recovery. A write that is still under way when they are disconnected counts for nothing.
  */
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
-import type { HistoryLine } from '../../history/line.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
+import type { HistoryLine } from '../../core/history/line.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { Reachability } from '../reachability.ts';

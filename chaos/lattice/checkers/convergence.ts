@@ -4,9 +4,9 @@
  */
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Checking } from '../../checkers/checker.ts';
-import type { HistoryLine } from '../../history/line.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker, Finding, Checking } from '../../core/checker.ts';
+import type { HistoryLine } from '../../core/history/line.ts';
 
 export const convergence: Checker = {
   name: 'convergence',

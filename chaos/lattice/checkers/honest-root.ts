@@ -6,9 +6,9 @@
  */
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
-import type { FinalEntry, HistoryLine, LineOf } from '../../history/line.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
+import type { FinalEntry, HistoryLine, LineOf } from '../../core/history/line.ts';
 
 export const honestRoot: Checker = {
   name: 'honest-root',

@@ -1,8 +1,8 @@
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import { judge } from '../../../test/support/lab/judge.ts';
-import { bridge, isolate } from '../../faults/grudges.ts';
+import { bridge, isolate } from '../../core/grudges.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
-import type { HistoryLine, LineOf } from '../../history/line.ts';
+import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import { repeatsKeystream } from '../capture.ts';
 import { carried } from './carried.ts';
 import { modeHonesty } from './mode-honesty.ts';

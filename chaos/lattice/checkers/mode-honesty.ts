@@ -7,9 +7,9 @@
  * - at no time does a node report a lung on which it counts no live peer itself.
  */
 import type { SyncMode } from '../../../node/protocol/events.ts';
-import { judged, sometimes, unknown } from '../../checkers/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
-import type { HistoryLine, LineOf } from '../../history/line.ts';
+import { judged, sometimes, unknown } from '../../core/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
+import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { Reachability } from '../reachability.ts';
 import type { Period } from '../reachability.ts';

@@ -1,4 +1,4 @@
-import type { HistoryLine } from '../../history/line.ts';
+import type { HistoryLine } from '../../core/history/line.ts';
 import { noFailedWrites } from './no-failed-writes.ts';
 import { judge } from '../../../test/support/lab/judge.ts';
 

@@ -2,9 +2,9 @@
  * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
  * judges do not count, nor writes that need other members.
  */
-import type { HistoryLine } from '../../history/line.ts';
-import { judged, unknown } from '../../checkers/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../checkers/checker.ts';
+import type { HistoryLine } from '../../core/history/line.ts';
+import { judged, unknown } from '../../core/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
 import { Writes } from './operations.ts';
 
 export const noFailedWrites: Checker = {

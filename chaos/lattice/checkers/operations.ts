@@ -1,5 +1,5 @@
 /** Joins the lines of a history into writes: key and value, node, times, and outcome. */
-import type { HistoryLine, LineOf } from '../../history/line.ts';
+import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 
 /** One key of a put, a delete or a batch. */
 export interface Write {

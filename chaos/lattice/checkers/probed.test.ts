@@ -1,5 +1,5 @@
 import { judge } from '../../../test/support/lab/judge.ts';
-import type { LineOf } from '../../history/line.ts';
+import type { LineOf } from '../../core/history/line.ts';
 import { PROBED } from './probed.ts';
 
 describe.each(PROBED)('$name', (checker) => {

@@ -2,10 +2,10 @@
  * Checkers of probes. A probe is one question to a node, with the answers that are right. A wrong answer fails. No
  * answer leaves the verdict open. So does a wrong answer to a control, which shows that the other probes could work.
  */
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker } from '../../checkers/checker.ts';
-import type { LineOf } from '../../history/line.ts';
-import type { PromiseId } from '../../kernel/promises.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker } from '../../core/checker.ts';
+import type { LineOf } from '../../core/history/line.ts';
+import type { PromiseId } from '../../core/util/promises.ts';
 
 type Probe = LineOf<'probe'>;
 

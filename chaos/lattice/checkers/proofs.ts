@@ -4,8 +4,8 @@
  */
 import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
-import { judged, sometimes, type Checker, type Violation } from '../../checkers/checker.ts';
-import { jsonOrText } from '../../kernel/json.ts';
+import { judged, sometimes, type Checker, type Violation } from '../../core/checker.ts';
+import { jsonOrText } from '../../core/util/json.ts';
 import { labelOf } from '../keys.ts';
 
 export const proofs: Checker = {

@@ -1,7 +1,7 @@
 /** What the captured traffic between members shows (../traffic.ts): which lung carries, and that nobody can read it. */
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding } from '../../checkers/checker.ts';
-import type { LineOf } from '../../history/line.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker, Finding } from '../../core/checker.ts';
+import type { LineOf } from '../../core/history/line.ts';
 
 type Traffic = LineOf<'traffic'>;
 

@@ -1,7 +1,7 @@
-import { CheckerSet } from '../../checkers/checker.ts';
-import { split } from '../../faults/grudges.ts';
-import type { Payment } from '../../history/ledger-lines.ts';
-import { HistoryLine } from '../../history/line.ts';
+import { CheckerSet } from '../../core/checker.ts';
+import { split } from '../../core/grudges.ts';
+import type { Payment } from './ledger-lines.ts';
+import { HistoryLine } from '../../core/history/line.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
 import { TWO_SITES } from './sites.ts';
 

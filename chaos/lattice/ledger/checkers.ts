@@ -2,12 +2,12 @@
  * Judges the ledger by what its clients were told, and by the balances that its sites report. It shares no code with
  * the ledger, and reads none of its entries.
  */
-import { judged, sometimes } from '../../checkers/checker.ts';
-import type { Checker, Finding, Violation } from '../../checkers/checker.ts';
-import { cutsLink, FaultWindows } from '../../checkers/windows.ts';
-import type { FaultWindow } from '../../checkers/windows.ts';
-import { homeOf, type Payment } from '../../history/ledger-lines.ts';
-import type { HistoryLine, LineOf } from '../../history/line.ts';
+import { judged, sometimes } from '../../core/checker.ts';
+import type { Checker, Finding, Violation } from '../../core/checker.ts';
+import { cutsLink, FaultWindows } from '../checkers/windows.ts';
+import type { FaultWindow } from '../checkers/windows.ts';
+import { homeOf, type Payment } from './ledger-lines.ts';
+import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import { Reachability } from '../reachability.ts';
 
 /** A client pays five times a second, so this is generous. */

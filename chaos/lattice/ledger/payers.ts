@@ -3,12 +3,12 @@
  * same money at all sites at once. Ids are repeated at any site, also with other content, and until they have an
  * outcome.
  */
-import { homeOf, type Payment } from '../../history/ledger-lines.ts';
-import { jsonOrText } from '../../kernel/json.ts';
-import { poll } from '../../kernel/poll.ts';
-import { oneOf, shuffled } from '../../kernel/seeded.ts';
-import type { Hold } from '../../nemesis/driver.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from '../../nemesis/lab.ts';
+import { homeOf, type Payment } from './ledger-lines.ts';
+import { jsonOrText } from '../../core/util/json.ts';
+import { poll } from '../../core/util/poll.ts';
+import { oneOf, shuffled } from '../../core/util/seeded.ts';
+import type { Hold } from '../../core/driver.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from '../../core/lab.ts';
 import type { Stage } from '../stage.ts';
 import { Loops } from '../workloads/workload.ts';
 import { Ledger, TWO_SITES } from './sites.ts';

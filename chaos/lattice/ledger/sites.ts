@@ -12,11 +12,11 @@ import { z } from 'zod';
 import { freePorts } from '../../backends/processes/free-ports.ts';
 import { TcpProxy } from '../../backends/processes/proxy.ts';
 import { makeScratchDirectory, removeLabDirectory } from '../../backends/processes/run-file.ts';
-import { endOfLog, NodeStartError } from '../../kernel/cluster.ts';
-import type { ClusterNode, Death } from '../../kernel/cluster.ts';
-import type { Payment } from '../../history/ledger-lines.ts';
-import { poll } from '../../kernel/poll.ts';
-import { allOrFirstError } from '../../kernel/settle.ts';
+import { endOfLog, NodeStartError } from '../../core/cluster.ts';
+import type { ClusterNode, Death } from '../../core/cluster.ts';
+import type { Payment } from './ledger-lines.ts';
+import { poll } from '../../core/util/poll.ts';
+import { allOrFirstError } from '../../core/util/settle.ts';
 
 export interface LedgerOptions {
   readonly cluster: {

@@ -1,7 +1,7 @@
 /** What the faults of a history mean for the store. Times are on the history's clock, and may be infinite. */
-import { cutsLink, excuses, isAnythingStarted } from '../../checkers/windows.ts';
-import type { FaultWindow } from '../../checkers/windows.ts';
-import { holdsGrudge } from '../../faults/grudges.ts';
+import { cutsLink, excuses, isAnythingStarted } from '../checkers/windows.ts';
+import type { FaultWindow } from '../checkers/windows.ts';
+import { holdsGrudge } from '../../core/grudges.ts';
 import { kindOf } from '../../faults/registry.ts';
 import type { Write } from '../checkers/operations.ts';
 

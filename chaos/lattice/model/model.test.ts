@@ -1,7 +1,7 @@
 import { NODES, Story } from '../../../test/support/lab/story.ts';
 import type { End } from '../../../test/support/lab/story.ts';
-import { CheckerSet } from '../../checkers/checker.ts';
-import { isolate, oneWay } from '../../faults/grudges.ts';
+import { CheckerSet } from '../../core/checker.ts';
+import { isolate, oneWay } from '../../core/grudges.ts';
 import { MODEL_CHECKERS } from './checkers.ts';
 
 const UNKNOWN: End = { type: 'info', reason: 'no answer' };

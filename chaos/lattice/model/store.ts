@@ -5,9 +5,9 @@
  */
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
-import type { Violation } from '../../checkers/checker.ts';
-import { FaultWindows } from '../../checkers/windows.ts';
-import type { FinalEntry, Found, HistoryLine, LineOf } from '../../history/line.ts';
+import type { Violation } from '../../core/checker.ts';
+import { FaultWindows } from '../checkers/windows.ts';
+import type { FinalEntry, Found, HistoryLine, LineOf } from '../../core/history/line.ts';
 import { isEnd, Writes } from '../checkers/operations.ts';
 import type { End, Write } from '../checkers/operations.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../keys.ts';

@@ -1,6 +1,6 @@
 /** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
-import type { LineOf } from '../../history/line.ts';
-import { jsonOrText } from '../../kernel/json.ts';
+import type { LineOf } from '../../core/history/line.ts';
+import { jsonOrText } from '../../core/util/json.ts';
 import type { Play } from '../steps.ts';
 import type { Member } from '../workloads/member.ts';
 

@@ -6,7 +6,7 @@
  */
 import { EntryResponse } from '../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
-import { poll } from '../../kernel/poll.ts';
+import { poll } from '../../core/util/poll.ts';
 import type { Play } from '../steps.ts';
 import type { Member } from '../workloads/member.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';

@@ -1,8 +1,8 @@
 /** Which probes go with which fault. They run on real nodes, in scenarios that claim their checker. */
 import type { FaultName } from '../../faults/registry.ts';
-import type { Claims } from '../../history/properties.ts';
-import type { LineOf } from '../../history/line.ts';
-import type { Injection } from '../../nemesis/driver.ts';
+import type { Claims } from '../../core/history/properties.ts';
+import type { LineOf } from '../../core/history/line.ts';
+import type { Injection } from '../../core/driver.ts';
 import type { Play } from '../steps.ts';
 import { forgery } from './forgery.ts';
 import { fullDisk } from './full-disk.ts';

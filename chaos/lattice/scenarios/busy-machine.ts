@@ -1,5 +1,5 @@
 /** Busy processes beside every node: forty in all, however many nodes there are. */
-import { scheduled } from '../../scenarios/scheduled.ts';
+import { scheduled } from '../../core/scenario/scheduled.ts';
 
 export const busyMachine = scheduled({
   name: 'busy-machine',

@@ -1,15 +1,15 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
-import { BadFileError } from '../../kernel/files.ts';
+import { BadFileError } from '../../core/util/files.ts';
 import { busyMachine } from './busy-machine.ts';
 import { NODES_MAX } from '../../faults/schema.ts';
-import { readScenarioFile, scenarioOf } from '../../scenarios/file.ts';
+import { readScenarioFile, scenarioOf } from '../../core/scenario/file.ts';
 import { DIALECT } from '../dialect.ts';
 import { ledgerRandom } from './ledger-random.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
-import type { Scenario } from '../../scenarios/scenario.ts';
+import type { Scenario } from '../../core/scenario/scenario.ts';
 
 /** Every change has to pass these. */
 const QUICK = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);

@@ -1,9 +1,9 @@
 /** Random faults under the ledger's clients. Every second round is one that aims at the ledger. */
-import { split } from '../../faults/grudges.ts';
-import { oneOf } from '../../kernel/seeded.ts';
-import { drawFaults } from '../../scenarios/draw.ts';
-import { scheduled } from '../../scenarios/scheduled.ts';
-import type { Cast, Planned } from '../../scenarios/scheduled.ts';
+import { split } from '../../core/grudges.ts';
+import { oneOf } from '../../core/util/seeded.ts';
+import { drawFaults } from '../../core/scenario/draw.ts';
+import { scheduled } from '../../core/scenario/scheduled.ts';
+import type { Cast, Planned } from '../../core/scenario/scheduled.ts';
 import { TWO_SITES } from '../ledger/sites.ts';
 
 /** Long enough for a site to find the other one unreachable. */

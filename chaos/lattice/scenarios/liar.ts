@@ -1,7 +1,7 @@
 /** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
-import { shuffled } from '../../kernel/seeded.ts';
-import { scheduled } from '../../scenarios/scheduled.ts';
+import { shuffled } from '../../core/util/seeded.ts';
+import { scheduled } from '../../core/scenario/scheduled.ts';
 
 /** Long enough for a session with each honest node. */
 const EACH_MS = 3_000;

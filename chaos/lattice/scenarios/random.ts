@@ -1,6 +1,6 @@
 /** Random faults drawn from a seed, for any duration, under many writes. */
-import { drawFaults } from '../../scenarios/draw.ts';
-import { scheduled } from '../../scenarios/scheduled.ts';
+import { drawFaults } from '../../core/scenario/draw.ts';
+import { scheduled } from '../../core/scenario/scheduled.ts';
 
 export const random = scheduled({
   name: 'random',

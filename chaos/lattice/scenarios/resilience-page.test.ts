@@ -1,6 +1,6 @@
 /** The page for regulators may cite only what the gate runs. A reviewer must judge whether a check fits its claim. */
 import { readFileSync } from 'node:fs';
-import { checkersOf } from '../../runner/judgement.ts';
+import { checkersOf } from '../../core/run/judgement.ts';
 import { DIALECT } from '../dialect.ts';
 import { GATE } from './index.ts';
 

@@ -1,7 +1,7 @@
 /** The steps of `rolling-restart`, in a cluster that starts from an image that the user names. */
-import { ScenarioUnsupportedError } from '../../nemesis/lab.ts';
-import type { Scenario } from '../../scenarios/scenario.ts';
-import { scheduled } from '../../scenarios/scheduled.ts';
+import { ScenarioUnsupportedError } from '../../core/lab.ts';
+import type { Scenario } from '../../core/scenario/scenario.ts';
+import { scheduled } from '../../core/scenario/scheduled.ts';
 
 /** @param from null: the scenario can judge and replay a run, but cannot schedule one */
 export function rollingUpgrade(from: string | null): Scenario {

@@ -1,9 +1,9 @@
-import { endOf, roundsOf, Schedule } from '../../nemesis/schedule.ts';
+import { endOf, roundsOf, Schedule } from '../../core/nemesis/schedule.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { DIALECT } from '../dialect.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
-import { ScenarioUnsupportedError } from '../../nemesis/lab.ts';
+import { ScenarioUnsupportedError } from '../../core/lab.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
 const ALL_SUPPORTED = (): string | null => null;

@@ -1,6 +1,6 @@
 /** A node, and the lab's client for it. */
 import type { NodeClient } from '../../backends/client.ts';
-import type { ClusterNode } from '../../kernel/cluster.ts';
+import type { ClusterNode } from '../../core/cluster.ts';
 
 export interface Member {
   readonly node: ClusterNode;

@@ -1,11 +1,11 @@
 /**
  * Polls the status of every running node and records every change. Failover times are read from these records.
  */
-import { errorMessage } from '../../kernel/error-message.ts';
+import { errorMessage } from '../../core/util/error-message.ts';
 import type { StatusResponse } from '../../../node/http/schemas.ts';
 import type { NodeClient } from '../../backends/client.ts';
-import type { Time } from '../../kernel/time.ts';
-import type { History } from '../../history/history.ts';
+import type { Time } from '../../core/util/time.ts';
+import type { History } from '../../core/history/history.ts';
 import type { Member } from './member.ts';
 
 export interface Observation {

@@ -3,8 +3,8 @@ import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
 import type { PutOptions, Range } from '../../../client/index.ts';
 import { NodeUnreachableError } from '../../backends/client.ts';
 import type { FoundEntry, Store } from '../../backends/client.ts';
-import type { Happening, History } from '../../history/history.ts';
-import type { Found } from '../../history/line.ts';
+import type { Happening, History } from '../../core/history/history.ts';
+import type { Found } from '../../core/history/line.ts';
 import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
 import type { Member } from './member.ts';
 

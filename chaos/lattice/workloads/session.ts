@@ -2,9 +2,9 @@
  * What one run of a script can do. It has keys of its own, and each step waits until its node runs. So a step may come
  * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
  */
-import { allOrFirstError } from '../../kernel/settle.ts';
+import { allOrFirstError } from '../../core/util/settle.ts';
 import type { Range } from '../../../client/index.ts';
-import { shuffled } from '../../kernel/seeded.ts';
+import { shuffled } from '../../core/util/seeded.ts';
 import type { Member } from './member.ts';
 import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
 import type { WorkloadModules } from './workload.ts';

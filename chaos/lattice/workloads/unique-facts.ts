@@ -6,8 +6,8 @@
  * cut holds back, and finds all that arrive together with one listing.
  */
 import { FACT_PREFIX } from '../keys.ts';
-import { poll } from '../../kernel/poll.ts';
-import { oneOf } from '../../kernel/seeded.ts';
+import { poll } from '../../core/util/poll.ts';
+import { oneOf } from '../../core/util/seeded.ts';
 import { kindOf } from '../../faults/registry.ts';
 import { Loops } from './workload.ts';
 import type { Member } from './member.ts';

@@ -2,8 +2,8 @@
  * A workload: clients that keep sending requests to every node, and record each request and its outcome in the history.
  * It judges nothing.
  */
-import type { History } from '../../history/history.ts';
-import type { Time } from '../../kernel/time.ts';
+import type { History } from '../../core/history/history.ts';
+import type { Time } from '../../core/util/time.ts';
 import type { Member } from './member.ts';
 import type { Recorder } from './recorder.ts';
 

@@ -1,11 +1,11 @@
 /** Histories of a target file's clients, for tests of its checkers. */
-import { adapterCheckersOf } from '../../../chaos/checkers/adapter/index.ts';
-import type { CheckResult } from '../../../chaos/checkers/checker.ts';
-import { CheckerSet } from '../../../chaos/checkers/checker.ts';
-import type { Operation } from '../../../chaos/history/adapter-lines.ts';
-import { endLine, invokeLine } from '../../../chaos/history/adapter-operations.ts';
-import { HistoryLine } from '../../../chaos/history/line.ts';
-import type { Claims } from '../../../chaos/history/properties.ts';
+import { adapterCheckersOf } from '../../../chaos/workloads/adapter/index.ts';
+import type { CheckResult } from '../../../chaos/core/checker.ts';
+import { CheckerSet } from '../../../chaos/core/checker.ts';
+import type { Operation } from '../../../chaos/workloads/adapter/adapter-lines.ts';
+import { endLine, invokeLine } from '../../../chaos/workloads/adapter/adapter-operations.ts';
+import { HistoryLine } from '../../../chaos/core/history/line.ts';
+import type { Claims } from '../../../chaos/core/history/properties.ts';
 
 /** @param happened each operation stands for its two lines */
 export function checked(

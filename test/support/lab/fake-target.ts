@@ -1,11 +1,11 @@
 /** A target of one node that needs no container engine. */
 import { FULLY_EQUIPPED } from '../../../chaos/backends/site.ts';
 import { breakable } from '../../../chaos/faults/cluster.ts';
-import { scheduled } from '../../../chaos/scenarios/scheduled.ts';
-import type { Scenario } from '../../../chaos/scenarios/scenario.ts';
-import type { Adapter } from '../../../chaos/targets/adapter-types.ts';
-import type { TargetCluster } from '../../../chaos/targets/cluster.ts';
-import { TargetFile, type Description } from '../../../chaos/targets/target.ts';
+import { scheduled } from '../../../chaos/core/scenario/scheduled.ts';
+import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
+import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts';
+import type { TargetCluster } from '../../../chaos/compose/cluster.ts';
+import { TargetFile, type Description } from '../../../chaos/compose/target.ts';
 
 export function briefKill(variables: object = {}): Scenario {
   return scheduled({

@@ -1,7 +1,7 @@
 /** One checker's finding on a made-up history. */
-import type { HistoryLine } from '../../../chaos/history/line.ts';
-import { CheckerSet } from '../../../chaos/checkers/checker.ts';
-import type { Checker, Finding } from '../../../chaos/checkers/checker.ts';
+import type { HistoryLine } from '../../../chaos/core/history/line.ts';
+import { CheckerSet } from '../../../chaos/core/checker.ts';
+import type { Checker, Finding } from '../../../chaos/core/checker.ts';
 
 interface Told extends Pick<Finding, 'verdict' | 'numbers' | 'promises'> {
   readonly detail: string;

@@ -6,12 +6,12 @@ import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { Lab, lattice } from 'aethel-chaos';
-import { connectEngine, executeIn, listLabelled } from '../../../chaos/backends/containers/engine.ts';
-import { TABLE_PREFIX } from '../../../chaos/backends/containers/nft.ts';
+import { connectEngine, executeIn, listLabelled } from '../../../chaos/backends/docker/engine.ts';
+import { TABLE_PREFIX } from '../../../chaos/backends/docker/nft.ts';
 import { DIRECTORY_PREFIX, isNodeOf, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
-import { clean } from '../../../chaos/clean.ts';
-import type { Backend } from '../../../chaos/kernel/cluster.ts';
-import { poll } from '../../../chaos/kernel/poll.ts';
+import { clean } from '../../../chaos/cli/clean.ts';
+import type { Backend } from '../../../chaos/core/cluster.ts';
+import { poll } from '../../../chaos/core/util/poll.ts';
 import { newDirectory } from '../directory.ts';
 
 /** The reaper is there within two seconds; a lease lasts 45. */

@@ -1,7 +1,7 @@
 /** Made-up histories for the tests of the checkers, told step by step: as they should be, and then spoiled. */
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import type { FaultSpec } from '../../../chaos/faults/registry.ts';
-import type { HistoryLine, LineOf } from '../../../chaos/history/line.ts';
+import type { HistoryLine, LineOf } from '../../../chaos/core/history/line.ts';
 
 export const NODES = ['a', 'b', 'c'];
 const ANSWER_MS = 5;

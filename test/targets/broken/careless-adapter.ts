@@ -1,7 +1,7 @@
 /** Like a driver with an idle connection and no listener for its errors. */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import type { Adapter } from '../../../chaos/targets/adapter-types.ts';
+import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts';
 
 let idle: Socket | undefined;
 

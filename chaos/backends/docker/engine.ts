@@ -1,0 +1,202 @@
+/** What the lab needs from Docker beyond testcontainers: finding and removing its own resources by their labels. */
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
+import type { EngineTrouble } from './engine-trouble.ts';
+import { BackendUnavailableError } from '../../core/cluster.ts';
+import type { CloseReport } from '../../core/cluster.ts';
+import { PID_SPACE, type Owner } from '../pid-space.ts';
+
+/** value: the run's id */
+const RUN_LABEL = 'aethel.lab';
+/** value: process id of the lab that started it, on the machine that runs it */
+const HARNESS_LABEL = 'aethel.lab.harness';
+/** value: where that process id is valid */
+const PID_SPACE_LABEL = 'aethel.lab.pid-space';
+/** Ryuk removes what has this label, see ./ryuk.ts */
+const SESSION_LABEL = 'org.testcontainers.session-id';
+export const PROJECT_LABEL = 'com.docker.compose.project';
+export const SERVICE_LABEL = 'com.docker.compose.service';
+export const NUMBER_LABEL = 'com.docker.compose.container-number';
+
+export function labelsOf(runId: string): Record<string, string> {
+  return {
+    [RUN_LABEL]: runId,
+    [SESSION_LABEL]: runId,
+    [HARNESS_LABEL]: String(process.pid),
+    [PID_SPACE_LABEL]: PID_SPACE,
+  };
+}
+
+/** @throws BackendUnavailableError with the reason and a remedy, if no engine answers */
+export async function connectEngine(): Promise<ContainerRuntimeClient> {
+  const trouble = await troubleWithDockerHost(process.env);
+  if (trouble !== null) throw unavailable(trouble);
+  // Loaded only here: the process cluster works without it, and it takes half a second.
+  const { getContainerRuntimeClient } = await import('testcontainers');
+  try {
+    return await getContainerRuntimeClient();
+  } catch {
+    throw unavailable(await troubleHere(process.env));
+  }
+}
+
+function unavailable({ what, wayOut }: EngineTrouble): BackendUnavailableError {
+  return new BackendUnavailableError(what, wayOut);
+}
+
+export type Container = ReturnType<ContainerRuntimeClient['container']['getById']>;
+export type Inspection = Awaited<ReturnType<Container['inspect']>>;
+
+/** Runs a command in it, as its user. @returns what it printed, when it has ended */
+export async function executeIn(container: Container, command: readonly string[]): Promise<string> {
+  const exec = await container.exec({ Cmd: [...command], AttachStdout: true });
+  const stream = await exec.start({});
+  const chunks: Buffer[] = [];
+  for await (const chunk of stream) if (Buffer.isBuffer(chunk)) chunks.push(chunk);
+  return demultiplexed(Buffer.concat(chunks)).trim();
+}
+
+/** A script to run in a temporary container. */
+interface Errand {
+  readonly runId: string;
+  readonly image: string;
+  readonly script: string;
+  /** a volume, mounted at /volume */
+  readonly volume?: string;
+  readonly capabilities?: readonly string[];
+  /** shares the PID namespace of the engine's machine */
+  readonly seesProcesses?: boolean;
+}
+
+/** Without a network. @returns its exit code, and what it wrote to both outputs */
+export async function runOnce(
+  engine: ContainerRuntimeClient,
+  { runId, image, script, volume, capabilities = [], seesProcesses = false }: Errand,
+): Promise<{ readonly code: number; readonly output: string }> {
+  const container = await engine.container.dockerode.createContainer({
+    Image: image,
+    Cmd: ['bash', '-c', script],
+    Labels: labelsOf(runId),
+    HostConfig: {
+      CapDrop: ['ALL'],
+      CapAdd: [...capabilities],
+      NetworkMode: 'none',
+      ...(seesProcesses && { PidMode: 'host' }),
+      ...(volume === undefined ? {} : { Binds: [`${volume}:/volume`] }),
+    },
+  });
+  return runToEnd(container);
+}
+
+/** Starts it, and removes it when it has ended. @returns as `runOnce` */
+export async function runToEnd(
+  container: Container,
+): Promise<{ readonly code: number; readonly output: string }> {
+  try {
+    await container.start();
+    const { StatusCode } = (await container.wait()) as { readonly StatusCode: number };
+    const frames = await container.logs({ stdout: true, stderr: true, follow: false });
+    return { code: StatusCode, output: demultiplexed(frames).trim() };
+  } finally {
+    await container.remove({ force: true, v: true });
+  }
+}
+
+export interface Labelled extends Owner {
+  readonly kind: 'container' | 'network' | 'volume';
+  readonly id: string;
+  readonly name: string;
+  readonly run: string;
+}
+
+/** @param runId null: of every run */
+export async function listLabelled(
+  engine: ContainerRuntimeClient,
+  runId: string | null,
+): Promise<readonly Labelled[]> {
+  const { dockerode } = engine.container;
+  const filters = { label: [runId === null ? RUN_LABEL : `${RUN_LABEL}=${runId}`] };
+  const containers = await dockerode.listContainers({ all: true, filters });
+  const networks = await dockerode.listNetworks({ filters });
+  const volumes = await dockerode.listVolumes({ filters: JSON.stringify(filters) });
+  return [
+    ...containers.map((found) => labelled('container', found.Id, found.Names[0] ?? found.Id, found.Labels)),
+    ...networks.map((found) => labelled('network', found.Id, found.Name, found.Labels ?? {})),
+    ...volumes.Volumes.map((found) => labelled('volume', found.Name, found.Name, found.Labels)),
+  ];
+}
+
+/** Removes these; containers with their anonymous volumes. What is already gone is fine. */
+export async function removeLabelled(
+  engine: ContainerRuntimeClient,
+  things: readonly Labelled[],
+): Promise<void> {
+  const { dockerode } = engine.container;
+  const containers = things.filter((thing) => thing.kind === 'container');
+  const remove = ({ id }: Labelled): Promise<unknown> =>
+    dockerode.getContainer(id).remove({ force: true, v: true });
+  const first = await Promise.allSettled(containers.map(remove));
+  // Podman cannot remove a container while its side container exists. If the network went first, its NAT rules would
+  // stay.
+  await Promise.allSettled(containers.filter((_, i) => first[i]?.status === 'rejected').map(remove));
+  // A network or a volume can be removed only after everything that uses it has gone.
+  const networks = things.filter((thing) => thing.kind === 'network');
+  await Promise.allSettled(networks.map(({ id }) => dockerode.getNetwork(id).remove()));
+  const volumes = things.filter((thing) => thing.kind === 'volume');
+  await Promise.allSettled(volumes.map(({ id }) => dockerode.getVolume(id).remove()));
+}
+
+/** How often leftovers are looked for again: a container whose creation was under way appears late. */
+const SWEEPS_MAX = 40;
+
+/** Removes everything of a run, checks that it is gone, and dismisses its reaper. Never throws. */
+export async function removeRun(
+  engine: ContainerRuntimeClient,
+  runId: string,
+  reaper: { dismiss(): Promise<boolean> } | null,
+): Promise<CloseReport> {
+  const removed = new Set<string>();
+  let left: readonly string[] = [];
+  try {
+    for (let sweep = 0; sweep < SWEEPS_MAX; sweep += 1) {
+      const things = await listLabelled(engine, runId);
+      left = things.map((thing) => `${thing.kind} ${thing.name}`);
+      if (things.length === 0) break;
+      for (const thing of things) removed.add(thing.id);
+      await removeLabelled(engine, things);
+    }
+  } catch (error) {
+    left = [...left, `the engine did not answer: ${String(error)}`];
+  }
+  if ((await reaper?.dismiss()) === false) left = [...left, 'the reaper did not leave'];
+  return { leftovers: left, removed: removed.size };
+}
+
+function labelled(
+  kind: Labelled['kind'],
+  id: string,
+  name: string,
+  labels: Record<string, string>,
+): Labelled {
+  return {
+    kind,
+    id,
+    name: name.replace(/^\//, ''),
+    run: labels[RUN_LABEL] ?? '',
+    harness: Number(labels[HARNESS_LABEL] ?? 0),
+    pidSpace: labels[PID_SPACE_LABEL] ?? null,
+  };
+}
+
+/** Docker's log frames: stream (1 byte), three zero bytes, length (4 bytes, big-endian), text. */
+export function demultiplexed(frames: Buffer): string {
+  // A container with a terminal sends plain text.
+  if (frames[1] !== 0) return frames.toString();
+  const texts: string[] = [];
+  for (let offset = 0; offset + 8 <= frames.length;) {
+    const length = frames.readUInt32BE(offset + 4);
+    texts.push(frames.toString('utf8', offset + 8, offset + 8 + length));
+    offset += 8 + length;
+  }
+  return texts.join('');
+}

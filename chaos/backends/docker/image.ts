@@ -1,0 +1,232 @@
+/**
+ * Makes sure that the image under test was built from this source. The image has a label with a hash of all its inputs,
+ * and is built again if that hash differs.
+ */
+import { spawn } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync, readdirSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { BackendUnavailableError } from '../../core/cluster.ts';
+import { IS_PACKAGED } from '../../core/util/program.ts';
+
+export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
+export const NODE_IMAGE = nodeImageOf();
+/** The side container's image: chaos/backends/docker/faults.Dockerfile. */
+export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults:1';
+export const SOURCE_LABEL = 'aethel.source';
+const LOCAL_BASE = 'aethel/base:24';
+const PUBLIC_BASE = 'node:24-bookworm-slim';
+
+/** The files that .dockerignore lets through. */
+export const INGREDIENTS = [
+  'Dockerfile',
+  '.dockerignore',
+  '.npmrc',
+  'package.json',
+  'package-lock.json',
+  'scripts/build.ts',
+  'scripts/licences.ts',
+  'scripts/licences',
+  'client/server-sent-events.ts',
+  'node',
+];
+const OUTPUT_LINES_KEPT = 30;
+
+/** Each checkout has its own tag, so a build replaces neither the user's image nor that of another checkout's lab. */
+export function nodeImageOf(checkout = CHECKOUT): string {
+  return `aethel/node:lab-${createHash('sha256').update(path.resolve(checkout)).digest('hex').slice(0, 8)}`;
+}
+
+export function guestImageOf(checkout = CHECKOUT): string {
+  return `${nodeImageOf(checkout)}-guest`;
+}
+
+/**
+ * @returns the id of the image that `nodeImageOf` names now. Throws BackendUnavailableError where it cannot be built.
+ */
+export async function ensureNodeImage(
+  engine: ContainerRuntimeClient,
+  progress: (line: string) => void,
+  signal: AbortSignal | undefined,
+  checkout = CHECKOUT,
+): Promise<string> {
+  const recipe = { name: nodeImageOf(checkout), context: checkout, ingredients: INGREDIENTS, args: [] };
+  return ensureImage(engine, recipe, progress, signal);
+}
+
+/** Builds the image of guests, always from this repository's source. Call `ensureNodeImage` first. */
+export async function ensureGuestImage(
+  engine: ContainerRuntimeClient,
+  progress: (line: string) => void,
+  signal: AbortSignal | undefined,
+  checkout = CHECKOUT,
+): Promise<void> {
+  const file = fileURLToPath(new URL('guest.Dockerfile', import.meta.url));
+  const args = ['--file', file, '--build-arg', `NODE_IMAGE=${nodeImageOf(checkout)}`];
+  const ingredients = [...INGREDIENTS, 'sim', 'chaos'];
+  await ensureImage(
+    engine,
+    { name: guestImageOf(checkout), context: CHECKOUT, ingredients, args },
+    progress,
+    signal,
+  );
+}
+
+interface Recipe {
+  readonly name: string;
+  readonly context: string;
+  readonly ingredients: readonly string[];
+  /** for `docker build` */
+  readonly args: readonly string[];
+}
+
+async function ensureImage(
+  engine: ContainerRuntimeClient,
+  { name, context, ingredients, args }: Recipe,
+  progress: (line: string) => void,
+  signal: AbortSignal | undefined,
+): Promise<string> {
+  const base = await baseImage(engine);
+  const source = hashOf(base, context, ingredients);
+  const present = await inspectImage(engine, name);
+  if (present !== null && present.labels[SOURCE_LABEL] === source) return present.id;
+  progress(`building ${name} on ${base.name}`);
+  const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', name];
+  await buildOnBase(base, [...names, ...args, context], signal);
+  const built = await inspectImage(engine, name);
+  if (built === null)
+    throw new BackendUnavailableError(`${name} is not there after its build`, 'see docker images');
+  return built.id;
+}
+
+/** Throws BackendUnavailableError unless the engine has this image, and its id is not `ours`. */
+export async function requireOtherImage(
+  engine: ContainerRuntimeClient,
+  name: string,
+  ours: string,
+): Promise<void> {
+  const image = await inspectImage(engine, name);
+  if (image === null)
+    throw new BackendUnavailableError(`the engine has no image ${name}`, 'pull or build it first');
+  if (image.id === ours)
+    throw new BackendUnavailableError(
+      `${name} is the image under test`,
+      'name another one, or run rolling-restart',
+    );
+}
+
+/**
+ * Builds the image of the side containers if it is missing, or comes from another Dockerfile. An image that the user
+ * has named is taken as it is. Throws BackendUnavailableError.
+ */
+export async function ensureFaultsImage(
+  engine: ContainerRuntimeClient,
+  progress: (line: string) => void,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const file = fileURLToPath(new URL('faults.Dockerfile', import.meta.url));
+  // scripts/bootstrap/base-image.sh sets the same label.
+  const source = createHash('sha256').update(readFileSync(file)).digest('hex');
+  const present = await inspectImage(engine, FAULTS_IMAGE);
+  if (present !== null && (present.labels[SOURCE_LABEL] === source || 'AETHEL_FAULTS_IMAGE' in process.env))
+    return;
+  progress(`building ${FAULTS_IMAGE}`);
+  const base = await localBaseImage(engine);
+  const from = base === null ? [] : ['--network', 'host', '--build-arg', `BASE=${base}`];
+  const names = ['--label', `${SOURCE_LABEL}=${source}`, '--tag', FAULTS_IMAGE];
+  await dockerBuild([...from, ...names, '--file', file, path.dirname(file)], signal);
+}
+
+/** The base image for a machine without a registry: AETHEL_BASE_IMAGE, or that of scripts/bootstrap/base-image.sh. */
+export async function localBaseImage(engine: ContainerRuntimeClient): Promise<string | null> {
+  return (
+    process.env['AETHEL_BASE_IMAGE'] ??
+    ((await inspectImage(engine, LOCAL_BASE)) === null ? null : LOCAL_BASE)
+  );
+}
+
+interface BaseImage {
+  readonly name: string;
+  readonly id: string;
+}
+
+export async function baseImage(engine: ContainerRuntimeClient): Promise<BaseImage> {
+  const name = (await localBaseImage(engine)) ?? PUBLIC_BASE;
+  return { name, id: (await inspectImage(engine, name))?.id ?? '' };
+}
+
+/** `docker build`, with the certificates that this process trusts. Throws BackendUnavailableError. */
+export function buildOnBase(
+  base: BaseImage,
+  args: readonly string[],
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const ca = process.env['NODE_EXTRA_CA_CERTS'];
+  const secrets = ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
+  return dockerBuild(['--build-arg', `BASE_IMAGE=${base.name}`, ...secrets, ...args], signal);
+}
+
+interface Image {
+  readonly id: string;
+  readonly labels: Readonly<Record<string, string>>;
+  /** those that it exposes, like `80/tcp` */
+  readonly ports: readonly string[];
+}
+
+export async function inspectImage(engine: ContainerRuntimeClient, name: string): Promise<Image | null> {
+  try {
+    const image = await engine.container.dockerode.getImage(name).inspect();
+    return {
+      id: image.Id,
+      labels: image.Config.Labels ?? {},
+      ports: Object.keys(image.Config.ExposedPorts ?? {}),
+    };
+  } catch {
+    return null;
+  }
+}
+
+/** Hashes the base image and every file, by name and content, in a fixed order. */
+function hashOf(base: BaseImage, context: string, ingredients: readonly string[]): string {
+  const hash = createHash('sha256').update(`${base.name} ${base.id}\n`);
+  for (const file of ingredients.flatMap((name) => filesOf(context, name)).toSorted()) {
+    const content = createHash('sha256')
+      .update(readFileSync(path.join(context, file)))
+      .digest('hex');
+    hash.update(`${file.replaceAll(path.sep, '/')} ${content}\n`);
+  }
+  return hash.digest('hex').slice(0, 16);
+}
+
+function filesOf(context: string, name: string): readonly string[] {
+  if (statSync(path.join(context, name)).isFile()) return [name];
+  return readdirSync(path.join(context, name), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile() && !entry.name.endsWith('.test.ts'))
+    .map((entry) => path.relative(context, path.join(entry.parentPath, entry.name)));
+}
+
+async function dockerBuild(args: readonly string[], signal: AbortSignal | undefined): Promise<void> {
+  const lines: string[] = [];
+  const child = spawn('docker', ['build', '--progress', 'plain', ...args], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+    ...(signal === undefined ? {} : { signal }),
+  });
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      lines.push(...text.split('\n').filter((line) => line.trim() !== ''));
+      lines.splice(0, lines.length - OUTPUT_LINES_KEPT);
+    });
+  }
+  const code = await new Promise<number | null>((resolve, reject) => {
+    child.on('error', reject);
+    child.on('close', resolve);
+  }).catch(() => null);
+  signal?.throwIfAborted();
+  if (code === 0) return;
+  throw new BackendUnavailableError(
+    `docker build failed\n${lines.join('\n')}\nthe image cannot be built`,
+    `without a registry, ${IS_PACKAGED ? 'set AETHEL_BASE_IMAGE' : 'run scripts/bootstrap/base-image.sh'}`,
+  );
+}

@@ -1,0 +1,314 @@
+/**
+ * Renders a fault as one nftables table for a node's network namespace. The table is loaded atomically and lifted by
+ * deleting it. Packets are dropped on INPUT: an OUTPUT drop would tell the sender, which makes recovery look faster
+ * than it is. Every rule first checks a lease, a set whose elements expire, so that the fault ends by itself when the
+ * lab is dead. Dropped packets are counted per pair. A delay drops nothing: it redirects what the node dials to a proxy
+ * in the same namespace (delay-proxy.pl).
+ */
+import { isIP } from 'node:net';
+import { isTcp, numberOf } from '../../core/util/port.ts';
+import type { Port } from '../../core/util/port.ts';
+
+/** Prefix of the lab's tables. The lab touches no other table, such as those with Docker's DNS rules. */
+export const TABLE_PREFIX = 'aethel_lab';
+
+/** Matches packets from this peer with this source or destination port, because either end may have dialled. */
+export interface Pair {
+  readonly peer: string;
+  readonly port: Port;
+}
+
+/** As the port of a pair in a cut: all other TCP and UDP packets of this peer. */
+export const OTHER_PORTS = -1;
+/** A delay leaves sockets with this firewall mark alone: the lab's own. Also in probe.pl and delay-proxy.pl. */
+const LAB_MARK = 0xae7;
+
+export type Block =
+  | { readonly kind: 'pairs'; readonly how: 'drop' | 'reset'; readonly pairs: readonly Pair[] }
+  | { readonly kind: 'loss'; readonly pairs: readonly Pair[]; readonly percent: number }
+  | { readonly kind: 'rate'; readonly pairs: readonly Pair[]; readonly kBps: number }
+  | { readonly kind: 'delay'; readonly pairs: readonly DelayedPair[] }
+  | { readonly kind: 'dns' };
+
+/** A destination whose outgoing connections go through a proxy in the node's own namespace. */
+export interface DelayedPair extends Pair {
+  readonly port: number;
+  /** where the proxy listens, on 127.0.0.1 */
+  readonly listen: number;
+  /** delay in each direction */
+  readonly ms: number;
+  readonly jitterMs: number;
+}
+
+interface Counted {
+  readonly packets: number;
+  readonly bytes: number;
+}
+
+/** A table as the kernel has it. */
+export interface Listing {
+  /** until the rules let everything pass; 0: the lease has expired */
+  readonly leaseSeconds: number;
+  readonly pairs: readonly (Pair & Counted)[];
+  /** per chain the counters of its rules, in order; null for a rule that counts nothing itself */
+  readonly chains: ReadonlyMap<string, readonly (Counted | null)[]>;
+}
+
+/** Docker's resolver, in every container on a network of its own. */
+const RESOLVER = '127.0.0.11';
+/** A set holds addresses of one family. */
+const FAMILIES = [
+  { version: 4, ip: 'ip', suffix: '' },
+  { version: 6, ip: 'ip6', suffix: '6' },
+] as const;
+/** The sets of pairs: addresses with TCP ports, with UDP ports, and alone. */
+const SETS = [
+  { name: 'struck', protocol: 'tcp' },
+  { name: 'struck_udp', protocol: 'udp' },
+  { name: 'apart', protocol: null },
+] as const;
+const NAME = /^aethel_lab_[a-z0-9_]{1,32}$/;
+/** The kernel's token bucket holds one second of traffic plus this much. All of it may pass at once after a pause. */
+const BURST_KBYTES = 16;
+const LEASE_SECONDS_MAX = 3_600;
+
+/** @param leaseSeconds 1–3600. Throws RangeError on anything that is not exactly an address, a port or a number. */
+export function renderTable(table: string, block: Block, leaseSeconds: number): string {
+  // Adding before deleting makes the deletion safe where there is no table yet; the file takes effect as a whole.
+  return `${renderRemoval(table)}table inet ${table} {
+  set lease {
+    type inet_proto
+    flags timeout
+    elements = { ${leases(leaseSeconds)} }
+  }
+${renderBlock(block)}}
+`;
+}
+
+/** Fails on purpose if the lease has expired, because then the fault was not in force for a while. */
+export function renderRenewal(table: string, leaseSeconds: number): string {
+  return `delete element inet ${named(table)} lease { tcp, udp }
+add element inet ${table} lease { ${leases(leaseSeconds)} }
+`;
+}
+
+/** What a rate lets through at once after a pause, in bytes. */
+export function bucketBytes(kBps: number): number {
+  return (kBps + BURST_KBYTES) * 1024;
+}
+
+/** Deletes the table; works whether or not it is there. */
+export function renderRemoval(table: string): string {
+  return `add table inet ${named(table)}\ndelete table inet ${table}\n`;
+}
+
+/** The number of rules in the chain that matches the packets: `detour` for a delay, else `input`. */
+export function ruleCountOf(block: Block): number {
+  if (block.kind === 'dns') return 1;
+  if (block.kind === 'delay') return block.pairs.length;
+  // Each set has two rules: for both ports of a packet, or for TCP and UDP.
+  return 2 * setsOf(block.pairs).length;
+}
+
+function renderBlock(block: Block): string {
+  switch (block.kind) {
+    case 'pairs': {
+      // Let incoming resets pass, or only one of the two ends would learn of the cut.
+      const [only, verdict] =
+        block.how === 'drop' ? ['', 'drop'] : ['tcp flags & rst == 0 ', 'reject with tcp reset'];
+      const stop = (protocol: string, match: string): string =>
+        protocol === 'tcp' ? `${only}${match} ${verdict}` : `${match} drop`;
+      const rules = setsOf(block.pairs).flatMap(({ name, ip, protocol }) =>
+        protocol === null
+          ? ['tcp', 'udp'].map((one) => `meta l4proto ${one} ${stop(one, `${ip} saddr @${name}`)}`)
+          : ['dport', 'sport'].map((end) => stop(protocol, `${ip} saddr . ${protocol} ${end} @${name}`)),
+      );
+      return renderPairs(block.pairs, '    counter\n') + renderHook('input', rules);
+    }
+    case 'loss':
+      return `${renderPairs(block.pairs)}${renderChain(block.pairs, 'input', 'lossy')}  chain lossy {
+    counter
+    numgen random mod 100 < ${whole(block.percent, 99)} counter drop
+  }
+`;
+    case 'rate': {
+      // Each direction has its own limit. Excess packets are dropped, and TCP adapts to the rate.
+      const rate = `${whole(block.kBps, 1_000_000)} kbytes/second burst ${BURST_KBYTES} kbytes`;
+      const limit = `limit rate over ${rate} counter drop`;
+      const chains = renderChain(block.pairs, 'input', 'into') + renderChain(block.pairs, 'output', 'outof');
+      return `${renderPairs(block.pairs)}${chains}  chain into {
+    ${limit}
+  }
+  chain outof {
+    ${limit}
+  }
+`;
+    }
+    case 'delay': {
+      const detours = block.pairs.map(
+        ({ peer, port: to, listen }) =>
+          `    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr ${address(peer)} tcp dport ${port(to)} ` +
+          `counter redirect to :${port(listen)}\n`,
+      );
+      // Existing connections bypass the proxy, so they are reset and the node dials again. Redirected packets no longer
+      // have the peer's address, so the reset does not match them.
+      return `${renderPairs(block.pairs)}  chain detour {
+    type nat hook output priority -100; policy accept;
+${detours.join('')}  }
+  chain output {
+    type filter hook output priority -10; policy accept;
+    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr . tcp dport @struck counter reject with tcp reset
+  }
+`;
+    }
+    case 'dns':
+      return `  chain input {
+    type filter hook input priority -10; policy accept;
+    meta l4proto @lease ip saddr ${RESOLVER} counter drop
+  }
+`;
+  }
+}
+
+/** Empty sets are left out. */
+function setsOf(pairs: readonly Pair[]) {
+  if (pairs.length === 0) throw new RangeError('nothing to stop');
+  for (const { peer } of pairs) address(peer);
+  const sets = SETS.flatMap(({ name, protocol }) =>
+    FAMILIES.map(({ version, ip, suffix }) => ({
+      name: `${name}${suffix}`,
+      type: `ipv${version}_addr${protocol === null ? '' : ' . inet_service'}`,
+      ip,
+      protocol,
+      elements: pairs
+        .filter((pair) => isIP(pair.peer) === version && protocolOf(pair) === protocol)
+        .map((pair) => (protocol === null ? pair.peer : `${pair.peer} . ${port(numberOf(pair.port))}`)),
+    })),
+  );
+  return sets.filter(({ elements }) => elements.length > 0);
+}
+
+function protocolOf(pair: Pair): 'tcp' | 'udp' | null {
+  if (pair.port === OTHER_PORTS) return null;
+  return isTcp(pair.port) ? 'tcp' : 'udp';
+}
+
+function renderPairs(pairs: readonly Pair[], counter = ''): string {
+  return setsOf(pairs)
+    .map(
+      ({ name, type, elements }) => `  set ${name} {
+    type ${type}
+${counter}    elements = { ${elements.join(', ')} }
+  }
+`,
+    )
+    .join('');
+}
+
+/** Everything between this node and the others passes through the chain `to`. */
+function renderChain(pairs: readonly Pair[], hook: 'input' | 'output', to: string): string {
+  const other = hook === 'input' ? 'saddr' : 'daddr';
+  const rules = setsOf(pairs).flatMap(({ name, ip, protocol }) =>
+    ['dport', 'sport'].map((end) => `${ip} ${other} . ${protocol} ${end} @${name} goto ${to}`),
+  );
+  return renderHook(hook, rules);
+}
+
+function renderHook(hook: 'input' | 'output', rules: readonly string[]): string {
+  return `  chain ${hook} {
+    type filter hook ${hook} priority -10; policy accept;
+${rules.map((rule) => `    meta l4proto @lease ${rule}\n`).join('')}  }
+`;
+}
+
+function whole(number: number, max: number): number {
+  if (!Number.isInteger(number) || number < 1 || number > max)
+    throw new RangeError(`${number} is not within 1 to ${max}`);
+  return number;
+}
+
+function leases(seconds: number): string {
+  if (!Number.isInteger(seconds) || seconds < 1 || seconds > LEASE_SECONDS_MAX)
+    throw new RangeError(`a lease of ${seconds} s`);
+  return `tcp timeout ${seconds}s, udp timeout ${seconds}s`;
+}
+
+function named(table: string): string {
+  if (!NAME.test(table)) throw new RangeError(`not a table of the lab: ${table}`);
+  return table;
+}
+
+function address(text: string): string {
+  if (isIP(text) === 0 || text.includes('%')) throw new RangeError(`not an address: ${text}`);
+  return text;
+}
+
+function port(number: number): string {
+  if (!Number.isInteger(number) || number < 1 || number > 65_535)
+    throw new RangeError(`not a port: ${number}`);
+  return String(number);
+}
+
+/** nft wraps an element in `elem` if it has a counter or a timeout, and else lists the plain value. */
+interface ListedElement {
+  readonly concat?: readonly unknown[];
+  readonly elem?: {
+    readonly val?: { readonly concat?: readonly unknown[] } | number | string;
+    readonly expires?: number;
+    readonly counter?: { readonly packets?: number; readonly bytes?: number };
+  };
+}
+
+interface ListedObject {
+  readonly set?: { readonly name?: string; readonly elem?: readonly ListedElement[] };
+  readonly rule?: {
+    readonly chain?: string;
+    readonly expr?: readonly { readonly counter?: { readonly packets?: number; readonly bytes?: number } }[];
+  };
+}
+
+/** Reads `nft -j list table` back. Throws SyntaxError when it is not such a listing. */
+export function parseTable(json: string): Listing {
+  const listing = JSON.parse(json) as { readonly nftables?: readonly ListedObject[] };
+  if (!Array.isArray(listing.nftables)) throw new SyntaxError('no nftables listing');
+  const objects: readonly ListedObject[] = listing.nftables;
+  const elementsOf = (name: string): readonly ListedElement[] =>
+    objects.flatMap(({ set }) => (set?.name === name ? (set.elem ?? []) : []));
+  const expiries = elementsOf('lease').map(({ elem }) => elem?.expires ?? 0);
+  const chains = new Map<string, (Counted | null)[]>();
+  for (const { rule } of objects) {
+    if (rule?.chain === undefined) continue;
+    const counter = rule.expr?.find((part) => part.counter !== undefined)?.counter;
+    const counters = chains.get(rule.chain) ?? [];
+    counters.push(counter === undefined ? null : countedOf(counter));
+    chains.set(rule.chain, counters);
+  }
+  return {
+    leaseSeconds: expiries.length === 0 ? 0 : Math.min(...expiries),
+    pairs: SETS.flatMap(({ name, protocol }) =>
+      FAMILIES.flatMap(({ suffix }) => elementsOf(name + suffix)).flatMap(({ elem, concat }) => {
+        const [peer, number] =
+          typeof elem?.val === 'object' ? (elem.val.concat ?? []) : (concat ?? [elem?.val, OTHER_PORTS]);
+        if (typeof peer !== 'string' || typeof number !== 'number') return [];
+        return [
+          {
+            peer,
+            port: protocol === 'udp' ? (`${number}/udp` as const) : number,
+            ...countedOf(elem?.counter ?? {}),
+          },
+        ];
+      }),
+    ),
+    chains,
+  };
+}
+
+function countedOf({
+  packets = 0,
+  bytes = 0,
+}: {
+  readonly packets?: number;
+  readonly bytes?: number;
+}): Counted {
+  return { packets, bytes };
+}

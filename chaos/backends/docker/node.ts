@@ -1,0 +1,443 @@
+/**
+ * One container of a compose project. The lab knows its ports by role, and nothing of what runs in it. Every start may
+ * change its namespace, addresses, published ports and side container, so these are looked up again after each one,
+ * whoever started it. All times come from the lab's clock; the engine may have another one.
+ */
+import type { Readable } from 'node:stream';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { endOfLog } from '../../core/cluster.ts';
+import type { Death, FreezeHow, NodeState, StopReport } from '../../core/cluster.ts';
+import { FaultError } from '../../core/fault.ts';
+import { poll } from '../../core/util/poll.ts';
+import { Serial } from '../../core/util/serial.ts';
+import type { Disk } from '../disk.ts';
+import type { Answer, Process, ProcessStatus } from '../lab-node.ts';
+import { isTcp, numberOf } from '../../core/util/port.ts';
+import type { Port } from '../../core/util/port.ts';
+import { cloneContainer } from './clone.ts';
+import type { Changes } from './clone.ts';
+import { demultiplexed, executeIn, labelsOf, runOnce } from './engine.ts';
+import type { Container, Inspection } from './engine.ts';
+import { FAULTS_IMAGE } from './image.ts';
+import type { NetworkRules, RuledNode } from './network-rules.ts';
+import { Sidecar } from './sidecar.ts';
+import type { Endpoint } from './sidecar.ts';
+
+export interface NodeModules {
+  readonly engine: ContainerRuntimeClient;
+  readonly runId: string;
+  readonly rules: NetworkRules;
+}
+
+export interface NodeOptions {
+  readonly name: string;
+  /** of its container */
+  readonly id: string;
+  readonly serviceName: string;
+  readonly ports: Readonly<Record<string, Port>>;
+  /** it belongs to a service that the target does not list */
+  readonly isUnlisted?: boolean;
+  /** Called when it exits without the lab ending it, even if its restart policy has already brought it back. */
+  readonly onDeath?: (death: Death) => void;
+}
+
+/** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
+const COMMANDS_MAX = 16;
+/** The exit code of a process that SIGKILL ended. */
+const KILLED = 137;
+/** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
+const RESTART = { everyMs: 50, budgetMs: 30_000 };
+
+export class ContainerNode implements RuledNode, Process {
+  readonly name: string;
+  readonly serviceName: string;
+  readonly ports: Readonly<Record<string, Port>>;
+  readonly isUnlisted: boolean;
+  /** the lab's disk that holds its state; null: none */
+  disk: Disk | null = null;
+  /** with `network_mode: service:x`, the container of x */
+  networkOwner: ContainerNode = this;
+  /** the containers whose `networkOwner` it is */
+  sharers: readonly ContainerNode[] = [];
+  protected readonly modules: NodeModules;
+  readonly #onDeath: NodeOptions['onDeath'];
+  readonly #serial = new Serial();
+  #id: string;
+  /** of the process that runs now; null: none */
+  #info: Inspection | null = null;
+  #sidecar: Sidecar | null = null;
+  #state: NodeState = 'stopped';
+  #frozenBy: FreezeHow = 'cgroup';
+  #launchedAt = 0;
+  /** the engine's count of restarts by policy, as last seen */
+  #restarts = 0;
+  /** it has exited, and its restart policy is bringing it back */
+  #isRestarting = false;
+  /** The engine forgets it at a restart. */
+  #exitCode: number | null = null;
+  #commands = 0;
+  #isAbandoned = false;
+  /** logs of its removed containers */
+  #oldLogs = '';
+
+  constructor(modules: NodeModules, options: NodeOptions) {
+    this.modules = modules;
+    this.name = options.name;
+    this.serviceName = options.serviceName;
+    this.ports = options.ports;
+    this.isUnlisted = options.isUnlisted ?? false;
+    this.#onDeath = options.onDeath;
+    this.#id = options.id;
+  }
+
+  get id(): string {
+    return this.#id;
+  }
+
+  get state(): NodeState {
+    return this.#state;
+  }
+
+  /** Whether clients can send it requests. After a start, this is true before `state` becomes `running`. */
+  get isUp(): boolean {
+    return this.#info !== null;
+  }
+
+  get isAbandoned(): boolean {
+    return this.#isAbandoned;
+  }
+
+  /** when the lab started it, or noticed its start; ms since the epoch */
+  get launchedAt(): number {
+    return this.#launchedAt;
+  }
+
+  /** Where its data is, as a path in the container; null: unknown. */
+  get stateDirectory(): string | null {
+    return null;
+  }
+
+  /** An image may expose ports on which nothing listens. */
+  get mayRefuse(): boolean {
+    return true;
+  }
+
+  get networks(): ReadonlyMap<string, readonly string[]> {
+    const joined = Object.entries(this.networkOwner.#info?.NetworkSettings.Networks ?? {});
+    return new Map(
+      joined.map(([name, one]) => [name, [one.IPAddress, one.GlobalIPv6Address].filter(Boolean)]),
+    );
+  }
+
+  get address(): string {
+    return [...this.networks.values()].flat()[0] ?? '';
+  }
+
+  get sidecar(): Sidecar {
+    return this.#whileRunning(this.#sidecar);
+  }
+
+  /** As seen from this machine. A restart changes it. */
+  endpoint(role: string): Endpoint {
+    const port = this.ports[role] ?? 0;
+    const owner = this.networkOwner;
+    const { Ports } = owner.#whileRunning(owner.#info).NetworkSettings;
+    const published = Ports[isTcp(port) ? `${port}/tcp` : port]?.[0]?.HostPort;
+    // An internal network publishes nothing.
+    return published === undefined
+      ? { host: this.address, port: numberOf(port) }
+      : { host: '127.0.0.1', port: Number(published) };
+  }
+
+  inspect(): Promise<Inspection> {
+    return this.#container.inspect();
+  }
+
+  async status(): Promise<ProcessStatus> {
+    const { State } = await this.inspect();
+    if (!isRunning(State)) return { state: 'stopped', life: null };
+    // The engine knows nothing of SIGSTOP.
+    const isFrozen = State.Paused || (this.#state === 'frozen' && this.#frozenBy === 'sigstop');
+    return { state: isFrozen ? 'frozen' : 'running', life: State.StartedAt };
+  }
+
+  async ask(_limitMs: number): Promise<Answer | null> {
+    return null;
+  }
+
+  /** The volume that holds its state, where that is mounted, and the state's path in it. @throws FaultError */
+  async stateVolume(): Promise<{ readonly volume: string; readonly at: string; readonly subpath: string }> {
+    const [{ Mounts, HostConfig }, path] = [await this.inspect(), this.stateDirectory];
+    if (path === null) throw new FaultError(`the target names no disk for ${this.name}`);
+    const mount = Mounts.filter(({ Destination }) => `${path}/`.startsWith(`${Destination}/`)).toSorted(
+      (a, b) => b.Destination.length - a.Destination.length,
+    )[0];
+    if (mount?.Name === undefined || Mounts.some(({ Destination }) => Destination.startsWith(`${path}/`)))
+      throw new FaultError(`${path} of ${this.name} is not in one volume`);
+    const at = mount.Destination;
+    const root = HostConfig.Mounts?.find(({ Target }) => Target === at)?.VolumeOptions?.Subpath ?? '.';
+    return { volume: mount.Name, at, subpath: root + path.slice(at.length) };
+  }
+
+  /** Runs a bash script in its state directory, as root of another container. @throws FaultError */
+  async onState(script: string): Promise<string> {
+    const { volume, subpath } = await this.stateVolume();
+    const { code, output } = await runOnce(this.modules.engine, {
+      runId: this.modules.runId,
+      image: FAULTS_IMAGE,
+      script: `set -e; cd '/volume/${subpath.replaceAll("'", String.raw`'\''`)}'; ${script}`,
+      volume,
+      capabilities: ['CHOWN', 'DAC_OVERRIDE', 'FOWNER'],
+    });
+    if (code !== 0) throw new FaultError(`the state of ${this.name}: ${output}`);
+    return output;
+  }
+
+  async execute(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {
+    if (this.#commands >= COMMANDS_MAX) throw new Error(`${COMMANDS_MAX} commands still run on ${this.name}`);
+    this.#commands += 1;
+    const executing = this.modules.engine.container.exec(this.#container, [...command], { log: false });
+    return executing.finally(() => (this.#commands -= 1));
+  }
+
+  inside(script: string): Promise<string> {
+    return executeIn(this.#container, ['sh', '-c', script]);
+  }
+
+  /** Since its start. */
+  async cpuMs(): Promise<number> {
+    if (this.state === 'stopped') return 0;
+    const { cpu_stats: cpu } = await this.#container.stats({ stream: false, 'one-shot': true });
+    return cpu.cpu_usage.total_usage / 1e6;
+  }
+
+  /** Everything that it has written, over all its starts. */
+  async logs(): Promise<string> {
+    const options = { follow: false, stdout: true, stderr: true, timestamps: true } as const;
+    return this.#oldLogs + demultiplexed(await this.#container.logs(options).catch(() => Buffer.alloc(0)));
+  }
+
+  /** Collects its output, in case somebody removes the container. @returns how to stop, and whether to keep it */
+  async recordLogs(): Promise<(isKept: boolean) => void> {
+    const stream = (await this.#container.attach({ stream: true, stdout: true, stderr: true })) as unknown;
+    const chunks: Buffer[] = [];
+    const output = (stream as Readable).on('data', (chunk: Buffer) => chunks.push(chunk));
+    output.on('error', () => undefined);
+    return (isKept) => {
+      output.destroy();
+      if (isKept) this.#oldLogs += demultiplexed(Buffer.concat(chunks));
+    };
+  }
+
+  /**
+   * Starts it on the state that it had. Does nothing if it runs.
+   * @param before runs once it has a side container, while its program is still paused
+   */
+  start(before?: () => Promise<void>): Promise<{ readonly launchedAt: number }> {
+    return this.#serial.run(async () => {
+      await this.#catchUp();
+      if (this.#info !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
+      await this.#awaitNetwork();
+      const launchedAt = Date.now();
+      await this.#container.start().catch(unlessUnchanged);
+      this.#restarts = 0;
+      // Otherwise it would pass through a cut until its new namespace has the rules.
+      const waits = before !== undefined || this.modules.rules.areActive;
+      const isPaused = waits && (await this.#container.pause().then(() => true, unlessUnchanged));
+      await this.#enter(await this.inspect(), launchedAt);
+      if (isPaused) {
+        await before?.();
+        await this.#thaw();
+      }
+      return { launchedAt };
+    });
+  }
+
+  /** Through the engine, which then suspends the restart policy. @returns when the lab asked, ms since the epoch */
+  kill(): Promise<number> {
+    return this.#end((container) => container.kill({ signal: 'SIGKILL' }));
+  }
+
+  /** With its stop signal and grace period. */
+  async stop(): Promise<StopReport> {
+    const at = await this.#end((container) => container.stop());
+    const { ExitCode: exitCode } = (await this.inspect()).State;
+    return { tookMs: Date.now() - at, exitCode, graceful: exitCode !== KILLED };
+  }
+
+  /** Kills it the way the OOM killer would, so that its restart policy applies. @returns when, ms since the epoch */
+  crash(): Promise<number> {
+    return this.#serial.run(async () => {
+      const { engine, runId } = this.modules;
+      const { Pid, StartedAt } = (await this.#catchUp()).State;
+      if (Pid < 2) throw new FaultError(`${this.name} does not run`);
+      const at = Date.now();
+      // Only a process outside the container can do this. If the node ends first, another process may get its PID.
+      const script = `grep -q ${this.#id} /proc/${Pid}/cgroup && kill -KILL ${Pid}`;
+      const errand = { runId, image: FAULTS_IMAGE, script, capabilities: ['KILL'], seesProcesses: true };
+      const { code, output } = await runOnce(engine, errand);
+      if (code !== 0) throw new FaultError(`${this.name} cannot be killed: ${output}`);
+      await poll(async () => ((await this.status()).life === StartedAt ? null : true), RESTART);
+      await this.#leave();
+      await this.#catchUp({ isExpected: true });
+      return at;
+    });
+  }
+
+  /** @returns when the lab asked; the engine needs some tens of milliseconds more */
+  freeze(how: FreezeHow = 'cgroup'): Promise<number> {
+    return this.#serial.run(async () => {
+      const at = Date.now();
+      if (this.#state !== 'running') return at;
+      await (how === 'cgroup' ? this.#container.pause() : this.inside('kill -STOP -1'));
+      [this.#state, this.#frozenBy] = ['frozen', how];
+      return at;
+    });
+  }
+
+  thaw(): Promise<number> {
+    return this.#serial.run(() => this.#thaw());
+  }
+
+  /** Replaces the container of a stopped node with one that has these changes. Named volumes stay. */
+  recreate(changes: Omit<Changes, 'name'>): Promise<void> {
+    return this.#serial.run(async () => {
+      if (this.#isAbandoned) return;
+      const original = await this.inspect();
+      this.#oldLogs = await this.logs();
+      await this.#container.remove({ v: true });
+      this.#id = (await cloneContainer(this.modules.engine, original, changes)).id;
+      this.#restarts = 0;
+    });
+  }
+
+  /** Removes its container for good. */
+  async remove(): Promise<void> {
+    await this.stop();
+    await this.abandon();
+    this.#oldLogs = await this.logs();
+    await this.#container.remove({ force: true, v: true });
+  }
+
+  /** Catches up with the container: it may have started or ended by itself. @param exitCode from the engine's event */
+  async refresh(exitCode?: number): Promise<void> {
+    this.#exitCode = exitCode ?? this.#exitCode;
+    await this.#serial.run(async () => this.#isAbandoned || this.#catchUp());
+  }
+
+  /** Waits while its restart policy is bringing it back. */
+  async awaitRestart(): Promise<void> {
+    await poll(async () => (this.#isRestarting && !this.#isAbandoned ? null : true), RESTART);
+  }
+
+  /** Creates and starts nothing from now on. Resolves when nothing is under way. */
+  abandon(): Promise<void> {
+    this.#isAbandoned = true;
+    return this.#serial.run(async () => undefined);
+  }
+
+  protected died(death: Death): void {
+    this.#onDeath?.(death);
+  }
+
+  get #container(): Container {
+    return this.modules.engine.container.getById(this.#id);
+  }
+
+  #whileRunning<T>(part: T | null): T {
+    if (part === null) throw new Error(`${this.name} does not run`);
+    return part;
+  }
+
+  /** The engine starts a container only while the owner of its network runs. Both may be starting now. */
+  async #awaitNetwork(): Promise<void> {
+    const owner = this.networkOwner;
+    const isThere = async (): Promise<true | null> => owner.isUp || this.#isAbandoned || null;
+    if (owner !== this && (await poll(isThere, RESTART)) === null)
+      throw new FaultError(`${this.name} cannot start while ${owner.name} is down, whose network it uses`);
+  }
+
+  #end(how: (container: Container) => Promise<unknown>): Promise<number> {
+    return this.#serial.run(async () => {
+      await this.#catchUp();
+      await this.#thaw();
+      const at = Date.now();
+      await how(this.#container).catch(unlessUnchanged);
+      await this.#container.wait();
+      await this.#leave();
+      await this.#catchUp({ isExpected: true });
+      return at;
+    });
+  }
+
+  async #thaw(): Promise<number> {
+    if (this.#state === 'frozen') {
+      await (this.#frozenBy === 'cgroup' ? this.#container.unpause() : this.inside('kill -CONT -1'));
+      this.#state = 'running';
+    }
+    return Date.now();
+  }
+
+  async #catchUp({ isExpected = false } = {}): Promise<Inspection> {
+    const info = await this.inspect();
+    const { State, RestartCount } = info;
+    if (isRunning(State) && State.StartedAt === this.#info?.State.StartedAt) return info;
+    // The count also reveals a life that was too short to be seen.
+    const hasDied = !isExpected && (this.#info !== null || RestartCount > this.#restarts);
+    this.#restarts = RestartCount;
+    this.#isRestarting = State.Running;
+    if (hasDied) await this.#reportDeath(isRunning(State) ? this.#exitCode : State.ExitCode);
+    await this.#leave();
+    if (isRunning(State) && !this.#isAbandoned) await this.#enter(info, Date.now());
+    return info;
+  }
+
+  async #reportDeath(exitCode: number | null): Promise<void> {
+    this.died({ node: this.name, exitCode, said: endOfLog(await this.logs()) });
+  }
+
+  /** Starts the side container in the new namespace, and loads the rules that are in force. */
+  async #enter(info: Inspection, launchedAt: number): Promise<void> {
+    const { engine, runId, rules } = this.modules;
+    const name = `${info.Name.slice(1)}-faults`;
+    [this.#info, this.#launchedAt] = [info, launchedAt];
+    try {
+      this.#sidecar = await Sidecar.start(this.name, name, info.Id, labelsOf(runId));
+    } catch (error) {
+      this.#info = null;
+      const { State, RestartCount } = await this.inspect();
+      if (isRunning(State) && State.StartedAt === info.State.StartedAt) throw error;
+      // It ended at once, for example because it cannot read its data. That is a finding, not a failure of the lab.
+      [this.#restarts, this.#isRestarting] = [RestartCount, State.Running];
+      await this.#reportDeath(isRunning(State) ? this.#exitCode : State.ExitCode);
+      await engine.container
+        .getById(name)
+        .remove({ force: true })
+        .catch(() => undefined);
+      return;
+    }
+    [this.#state, this.#frozenBy] = [info.State.Paused ? 'frozen' : 'running', 'cgroup'];
+    this.#isRestarting = false;
+    await rules.reassert(this.name, launchedAt);
+  }
+
+  /** The side container keeps the old namespace alive, so the rules' counters can be read one last time. */
+  async #leave(): Promise<void> {
+    const sidecar = this.#sidecar;
+    [this.#info, this.#sidecar, this.#state] = [null, null, 'stopped'];
+    if (sidecar === null) return;
+    await this.modules.rules.keepProof(this, sidecar);
+    await sidecar.remove();
+  }
+}
+
+/** The engine also calls a container running while it waits to restart it. */
+function isRunning({ Running, Restarting }: Inspection['State']): boolean {
+  return Running && !Restarting;
+}
+
+/** The engine refuses to start a container that runs, and to end or pause one that does not. */
+function unlessUnchanged(error: { readonly statusCode?: number }): false {
+  if (error.statusCode === 304 || error.statusCode === 409) return false;
+  throw error;
+}

@@ -1,0 +1,234 @@
+/**
+ * A side container in a node's network namespace. It alone has NET_ADMIN there: it loads the rules and sends the
+ * probes. The node's own container has neither the privilege nor the tools.
+ */
+import { readFileSync } from 'node:fs';
+import { PassThrough } from 'node:stream';
+import type { Readable, Writable } from 'node:stream';
+import { GenericContainer, getContainerRuntimeClient, PullPolicy } from 'testcontainers';
+import type { StartedTestContainer } from 'testcontainers';
+import { FAULTS_IMAGE } from './image.ts';
+import { FaultError } from '../../core/fault.ts';
+import { parseTable, renderRemoval } from './nft.ts';
+import type { DelayedPair, Listing } from './nft.ts';
+import { Shell } from './shell.ts';
+
+/** `silent`: no answer at all, as behind a drop. `refused`: the machine answers, nobody listens. */
+export type Reach = 'open' | 'refused' | 'silent';
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+}
+
+interface Streams {
+  readonly input: Writable;
+  readonly output: Readable;
+}
+
+/** An answer over a bridge takes microseconds. TCP resends a SYN only after 1 s, so one lost SYN shows as silent. */
+const PROBE_SECONDS = 0.7;
+
+const DOWNLOAD_MS = 15_000;
+const PROBE = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
+const DELAY_PROXY = readFileSync(new URL('./delay-proxy.pl', import.meta.url), 'utf8');
+/**
+ * Sends ten UDP headers to each host and port. They announce more data than follows, so the rules count them, and the
+ * kernel then discards them. A real datagram could confuse the service.
+ */
+const DATAGRAMS = `use Socket qw(:DEFAULT inet_pton);
+while (my ($host, $port) = splice @ARGV, 0, 2) {
+  my ($family, $pack) = $host =~ /:/ ? (AF_INET6, \\&pack_sockaddr_in6) : (AF_INET, \\&pack_sockaddr_in);
+  socket(my $socket, $family, SOCK_RAW, 17) or die "socket: $!";
+  send($socket, pack('n4', $port, $port, 99, 1), 0, $pack->(0, inet_pton($family, $host))) for 1 .. 10;
+}`;
+const countFile = (table: string): string => `/tmp/${table}.count`;
+const logFile = (table: string): string => `/tmp/${table}.log`;
+const pidFile = (table: string): string => `/tmp/${table}.pid`;
+
+export class Sidecar {
+  readonly #container: StartedTestContainer;
+  readonly #node: string;
+  /** idle shells. Commands that overlap get one each */
+  readonly #idle: Shell[] = [];
+  /** by table, what its proxy was started with */
+  readonly #delays = new Map<string, string>();
+
+  private constructor(node: string, container: StartedTestContainer) {
+    this.#node = node;
+    this.#container = container;
+  }
+
+  /** @param name of the side container; messages use the node's name */
+  static async start(
+    node: string,
+    name: string,
+    containerId: string,
+    labels: Readonly<Record<string, string>>,
+  ): Promise<Sidecar> {
+    const container = await new FaultsContainer(FAULTS_IMAGE)
+      .withName(name)
+      .withNetworkMode(`container:${containerId}`)
+      .withDroppedCapabilities('ALL')
+      // The last two are for tcpdump, which sets its groups even if it stays root.
+      .withAddedCapabilities('NET_ADMIN', 'NET_RAW', 'SETGID')
+      .withLabels({ ...labels })
+      // The run's labels already tell Ryuk of it.
+      .withAutoCleanup(false)
+      .withPullPolicy(PullPolicy.neverPull())
+      .start();
+    const sidecar = new Sidecar(node, container);
+    sidecar.#idle.push(await sidecar.#openShell());
+    return sidecar;
+  }
+
+  /** Loads an nft ruleset atomically. Throws FaultError. */
+  async load(ruleset: string): Promise<void> {
+    await this.shell('nft -f - <<<"$1"', ruleset);
+  }
+
+  /**
+   * Deletes a table and reads back that it is gone.
+   * @returns when the lab heard of the deletion, ms since the epoch. Throws FaultError.
+   */
+  async unload(table: string): Promise<number> {
+    await this.load(renderRemoval(table));
+    const at = Date.now();
+    await this.shell('tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"', table);
+    return at;
+  }
+
+  /** Reads this table from the kernel; null if it does not exist. */
+  async table(name: string): Promise<Listing | null> {
+    const look =
+      'if nft list tables | grep -qxF "table inet $1"; then nft -j list table inet "$1"; else echo none; fi';
+    const said = await this.shell(look, name);
+    return said === 'none' ? null : parseTable(said);
+  }
+
+  /** @returns whether a name of the lab's network has an address, as seen from this namespace */
+  async resolves(name: string): Promise<boolean> {
+    return (await this.shell('timeout 2 getent hosts "$1" >/dev/null; echo $?', name)) === '0';
+  }
+
+  /**
+   * Downloads the node's OpenAPI document (tens of kilobytes, always available) repeatedly, until `bytesWanted` have
+   * arrived or the time is up.
+   */
+  async download(
+    host: string,
+    port: number,
+    bytesWanted: number,
+  ): Promise<{ readonly bytes: number; readonly ms: number }> {
+    const read = `n=0; s=$(date +%s%3N); end=$((s + ${DOWNLOAD_MS}))
+while [ $n -lt ${Math.ceil(bytesWanted)} ] && now=$(date +%s%3N) && [ $now -lt $end ]; do
+  exec 3<>"/dev/tcp/$1"; printf 'GET /openapi.json HTTP/1.0\\r\\n\\r\\n' >&3
+  n=$((n + $(timeout $(((end - now) / 1000 + 1)) cat <&3 | wc -c))); exec 3>&-
+done; echo "$n $(($(date +%s%3N) - s))"`;
+    const [bytes = 0, ms = 0] = (await this.shell(read, `${host}/${port}`)).split(' ').map(Number);
+    return { bytes, ms: Math.max(1, ms) };
+  }
+
+  /**
+   * Starts the proxy of a delay, unless it already runs with these settings. Resolves when it listens. Throws
+   * FaultError.
+   */
+  async delay(table: string, pairs: readonly DelayedPair[]): Promise<void> {
+    const words = pairs.flatMap(({ listen, peer, port, ms, jitterMs }) => [listen, peer, port, ms, jitterMs]);
+    const wanted = words.join(' ');
+    if (this.#delays.get(table) === wanted) return;
+    await this.endDelay(table);
+    const log = logFile(table);
+    const start = `perl -e "$1" -- ${table} ${countFile(table)} ${wanted} </dev/null >${log} 2>&1 &
+echo $! >${pidFile(table)}
+for i in $(seq 100); do grep -qx ready ${log} && exit 0; kill -0 $! || break; sleep 0.05; done
+cat ${log}; exit 1`;
+    await this.shell(start, DELAY_PROXY);
+    this.#delays.set(table, wanted);
+  }
+
+  /** Stops the proxy, which closes its connections. */
+  async endDelay(table: string): Promise<void> {
+    if (this.#delays.delete(table))
+      await this.shell('kill "$(cat "$1")" 2>/dev/null; rm -f "$1"', pidFile(table));
+  }
+
+  /** Chunks that the proxy of this table has passed on. */
+  async delayed(table: string): Promise<number> {
+    return Number(await this.shell('cat "$1" 2>/dev/null || echo 0', countFile(table)));
+  }
+
+  /** @param argument is $1 of the script. @returns what it printed. Throws FaultError when it fails. */
+  async shell(script: string, argument: string): Promise<string> {
+    return this.#run(['bash', '-c', script, 'sidecar', argument]);
+  }
+
+  /** Tries to connect to each, all at once, from the node's own address. */
+  async probe(targets: readonly Endpoint[]): Promise<readonly Reach[]> {
+    const names = targets.map(({ host, port }) => `${host}:${port}`);
+    const output = await this.#run(['perl', '-e', PROBE, '--', String(PROBE_SECONDS), ...names]);
+    return targets.length === 0 ? [] : (output.split('\n') as Reach[]);
+  }
+
+  /** Gives the rules of UDP ports something to count. No service receives it. */
+  async sendDatagrams(targets: readonly Endpoint[]): Promise<void> {
+    await this.#run([
+      'perl',
+      '-e',
+      DATAGRAMS,
+      '--',
+      ...targets.flatMap(({ host, port }) => [host, String(port)]),
+    ]);
+  }
+
+  /** Whether a socket in this namespace is bound to the UDP port. */
+  async isBound(port: number): Promise<boolean> {
+    const look =
+      'grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$1") " /proc/net/udp /proc/net/udp6; echo $?';
+    return (await this.shell(look, String(port))) === '0';
+  }
+
+  /** A TCP connection from this namespace. It closes at once if nobody listens. Destroy `input` to close it. */
+  connect({ host, port }: Endpoint): Promise<Streams> {
+    const relay = 'exec 3<>"/dev/tcp/$0" || exit; cat <&3 & cat <&0 >&3 & wait -n; kill $(jobs -p)';
+    return this.#attach(['bash', '-c', relay, `${host}/${port}`]);
+  }
+
+  async remove(): Promise<void> {
+    await this.#container.stop({ timeout: 0, remove: true, removeVolumes: true });
+  }
+
+  async #run(command: readonly string[]): Promise<string> {
+    const shell = this.#idle.pop() ?? (await this.#openShell());
+    const { exitCode, output } = await shell.run(command);
+    this.#idle.push(shell);
+    if (exitCode !== 0)
+      throw new FaultError(`${this.#node}: ${command[0]} ended with ${exitCode}: ${output.trim()}`);
+    return output.trim();
+  }
+
+  async #openShell(): Promise<Shell> {
+    const { input, output } = await this.#attach(['bash']);
+    return new Shell(input, output);
+  }
+
+  async #attach(command: string[]): Promise<Streams> {
+    const container = (await getContainerRuntimeClient()).container.getById(this.#container.getId());
+    const exec = await container.exec({ Cmd: command, AttachStdin: true, AttachStdout: true });
+    const [input, output] = [await exec.start({ hijack: true, stdin: true }), new PassThrough()];
+    container.modem.demuxStream(input, output, output);
+    input.on('end', () => input.destroy()).on('close', () => output.end());
+    return { input: input.on('error', () => undefined), output };
+  }
+}
+
+class FaultsContainer extends GenericContainer {
+  protected override async beforeContainerCreated(): Promise<void> {
+    this.hostConfig.Init = true;
+    this.hostConfig.SecurityOpt = ['no-new-privileges:true'];
+    this.hostConfig.ReadonlyRootfs = true;
+    // for captured packets, and for the here-strings of bash
+    this.hostConfig.Tmpfs = { '/tmp': 'rw,noexec,size=16m' };
+    this.hostConfig.PidsLimit = 64;
+  }
+}

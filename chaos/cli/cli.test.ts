@@ -1,0 +1,138 @@
+import fc from 'fast-check';
+import { UsageError } from '../../sim/usage-error.ts';
+import { parseCommand } from './cli.ts';
+import type { Command } from './command-options.ts';
+
+const parse = (...args: string[]): Command => parseCommand(args, () => 42);
+
+describe('the command line', () => {
+  it('runs the gate on containers when nothing is said', () => {
+    expect(parse()).toEqual({
+      command: 'gate',
+      backend: 'containers',
+      nodes: null,
+      seed: 42,
+      results: 'chaos-results',
+      quick: false,
+    });
+  });
+
+  it('takes --strict-timing for the gate and for one run', () => {
+    for (const words of [[], ['run', 'p2p-cut']])
+      expect(parse(...words, '--strict-timing')).toMatchObject({ strictTiming: true });
+  });
+
+  it('takes arguments', () => {
+    expect(parse('replay', 'latest')).toMatchObject({ run: 'latest' });
+  });
+
+  it.each([
+    ['run --help', /--rounds.*Exit codes: 0 pass, 1 fail/s],
+    ['help run', /--rounds/],
+    ['-h', /verify.*Exit codes: 0 pass, 1 fail/s],
+    ['--version', /^\d+\.\d+\.\d+\n$/],
+  ])('answers %s with a text', (line, text) => {
+    expect(parse(...line.split(' '))).toEqual({ command: 'help', text: expect.stringMatching(text) });
+  });
+
+  it.each([
+    [['explode'], "unknown command 'explode'"],
+    [['run'], 'run needs a scenario'],
+    [['run', 'p2p-cut', 'node-kill'], 'too many arguments'],
+    [['--nodes', '2'], '--nodes must be at least 3, not 2'],
+    [['--nodes', '3.5'], 'a whole number from 1 to 20'],
+    [['run', 'p2p-cut', '--rounds', 'many'], 'a whole number from 1 to 100'],
+    [['run', 'p2p-cut', '--duration', '90'], 'like 90s, 20m or 2h, up to 24h'],
+    [['run', 'p2p-cut', '--duration', '25h'], 'like 90s, 20m or 2h, up to 24h'],
+    [['--cluster', 'swarm'], 'containers, processes, simulated'],
+    [['--quik'], "unknown option '--quik' (Did you mean --quick?)"],
+    [['--target', 'shop.yml', '--quick'], "cannot be used with option '--quick'"],
+    [['verify', 'pack', '--trust', 'a'.repeat(64), '--trust', 'b'.repeat(64)], 'only once'],
+    [['list', '--nodes', '3'], "unknown option '--nodes'"],
+    [['replay'], "missing required argument 'run'"],
+    [['help', 'explode'], 'unknown command'],
+  ])('answers %j with one clear line', (args, line) => {
+    const attempt = () => parse(...args);
+    expect(attempt).toThrow(UsageError);
+    expect(attempt).toThrow(line);
+  });
+
+  it('understands anything, or says in one line why not', () => {
+    const word = fc.oneof(
+      fc.constantFrom(
+        'gate',
+        'run',
+        'list',
+        'replay',
+        'clean',
+        'help',
+        'p2p-cut',
+        '--nodes',
+        '--seed',
+        '--json',
+        '--',
+        '-h',
+        '-x',
+        '--seed=1',
+        '--duration',
+        '1e9',
+        '-1',
+        '__proto__',
+        'constructor',
+        '',
+      ),
+      fc.string(),
+    );
+    fc.assert(
+      fc.property(fc.array(word, { maxLength: 6 }), (args) => {
+        try {
+          const found = parse(...args);
+          if ('nodes' in found && found.nodes !== null) expect(found.nodes).toBeGreaterThanOrEqual(3);
+          if ('seed' in found) expect(Number.isSafeInteger(found.seed)).toBe(true);
+        } catch (error) {
+          expect(error).toBeInstanceOf(UsageError);
+          expect(String(error)).toMatch(/^UsageError: .+$/);
+        }
+      }),
+      { numRuns: 300 },
+    );
+  });
+
+  it('reads back every command that it could write', () => {
+    const asked = fc.record({
+      scenario: fc.constantFrom('p2p-cut', 'node-kill'),
+      backend: fc.constantFrom('containers', 'processes', 'simulated'),
+      nodes: fc.integer({ min: 3, max: 20 }),
+      rounds: fc.integer({ min: 1, max: 100 }),
+      seed: fc.integer({ min: 0, max: 0xffff_ffff }),
+      seconds: fc.integer({ min: 1, max: 86_400 }),
+    });
+    fc.assert(
+      fc.property(asked, ({ scenario, backend, nodes, rounds, seed, seconds }) => {
+        const args = [
+          '--cluster',
+          backend,
+          '--nodes',
+          `${nodes}`,
+          '--rounds',
+          `${rounds}`,
+          '--seed',
+          `${seed}`,
+          '--duration',
+          `${seconds}s`,
+        ];
+        expect(parse('run', scenario, ...args)).toEqual({
+          command: 'run',
+          isSeedGiven: true,
+          scenario,
+          backend,
+          nodes,
+          rounds,
+          seed,
+          durationMs: seconds * 1_000,
+          results: 'chaos-results',
+        });
+      }),
+    );
+  });
+});

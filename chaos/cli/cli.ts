@@ -1,0 +1,397 @@
+/** The command line of the lab: text in, a command or one clear sentence out. Commander parses it. */
+import { readFileSync } from 'node:fs';
+import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
+import { UsageError } from '../../sim/usage-error.ts';
+import { whole } from '../../sim/whole-number.ts';
+import type { Command, Choices } from './command-options.ts';
+import { KINDS } from '../explore/draw.ts';
+import type { KindName } from '../explore/draw.ts';
+import type { LabBackend } from '../core/cluster.ts';
+import { inCheckout, IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
+import { KEY_FILE } from '../pack/key.ts';
+
+/** Options that do not apply to a target. The package lacks them. */
+const OF_THE_LATTICE = [
+  'cluster',
+  'from',
+  'strictTiming',
+  'quick',
+  'only',
+  'patch',
+  'checkout',
+  'scenario',
+  'skipControls',
+];
+
+const OPTIONS = {
+  cluster: new Option(
+    '--cluster <backend>',
+    'where the nodes run (default: containers; processes without Docker, and for mutants)',
+  ).choices(['containers', 'processes', 'simulated']),
+  target: new Option('--target <file>', 'break the compose project that this file describes').conflicts(
+    OF_THE_LATTICE,
+  ),
+  nodes: whole(
+    '--nodes <n>',
+    `number of nodes${inCheckout('; without --target at least 3, default 5')}`,
+    1,
+    20,
+  ),
+  rounds: whole('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
+  duration: new Option(
+    '--duration <time>',
+    `how long random${inCheckout(' or ledger-random')} injects faults (default: 60s), or explore searches (5m)`,
+  ).argParser(durationOf),
+  from: new Option('--from <image>', 'the image that rolling-upgrade starts with'),
+  seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
+  results: new Option('--results <directory>', 'for reports').default('chaos-results'),
+  json: new Option('--json', 'print the result as one JSON document, and all else to stderr'),
+  strictTiming: new Option('--strict-timing', 'enforce the time budgets on real nodes, over 20 rounds'),
+  quick: new Option('--quick', 'only the few scenarios that every change must pass'),
+  failFast: new Option('--fail-fast', 'stop at the first scenario that keeps the gate from passing'),
+  allowSkip: new Option(
+    '--allow-skip <scenarios...>',
+    'when CI is set, the gate passes only if all unsupported scenarios are named here',
+  ),
+  runs: whole('--runs <n>', 'maximum number of runs', 1, 200).default(20),
+  repeats: whole('--repeats <n>', 'how often a shrunk failure is played again', 1, 50).default(5),
+  faults: new Option('--faults <kinds...>', 'only these kinds (default: all)').choices(Object.keys(KINDS)),
+  var: new Option('--var <name=value...>', "other values for the target's variables"),
+  only: new Option('--only <text>', 'only those with this text in their name'),
+  patch: new Option('--patch <files...>', 'instead of our mutants: one for each of these patches'),
+  checkout: new Option('--checkout <directories...>', 'instead of our mutants: the nodes of these checkouts'),
+  scenario: new Option('--scenario <name>', 'only this scenario of the gate'),
+  skipControls: new Option('--skip-controls', 'do not play the scenarios on the sound node first'),
+  weakened: new Option('--weakened', 'remove the defence from the nodes; each attack must then do harm'),
+  key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(KEY_FILE),
+  out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; new, explore: resilience)'),
+  profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(appended),
+  envFile: new Option('--env-file <file>', 'as for docker compose; may be repeated').argParser(appended),
+  start: new Option('--no-start', 'guess from the files alone'),
+  startLimit: new Option(
+    '--start-limit <time>',
+    'how long the services may take to start, up to 10m',
+  ).argParser(durationOf),
+  trust: new Option('--trust <fingerprint>', 'refuse packs that this key has not signed').argParser(
+    fingerprintOf,
+  ),
+  workload: new Option('--workload <name>', 'registers, one of them (register-a), set or bank').default(
+    'registers',
+  ),
+  wholeGate: new Option('--whole-gate', 'exit with 2 unless the pack has every scenario of the gate'),
+  force: new Option('--force', 'also remove resources of running runs'),
+};
+
+/** The values of the options, by the names in `OPTIONS`. */
+type Given = Readonly<
+  {
+    results: string;
+    key: string;
+    workload: string;
+    rounds: number;
+    runs: number;
+    repeats: number;
+    faults?: KindName[];
+    var?: string[];
+    cluster?: LabBackend;
+    allowSkip?: string[];
+    patch?: string[];
+    profile?: string[];
+    envFile?: string[];
+    start?: boolean;
+    startLimit?: number;
+    checkout?: string[];
+  } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
+    Partial<Record<'target' | 'from' | 'only' | 'scenario' | 'out' | 'trust', string>> &
+    Partial<
+      Record<
+        'json' | 'strictTiming' | 'quick' | 'failFast' | 'weakened' | 'skipControls' | 'wholeGate' | 'force',
+        true
+      >
+    >
+>;
+
+interface Definition {
+  readonly says: string;
+  /** the package lacks it */
+  readonly needsCheckout?: true;
+  readonly options?: readonly (keyof typeof OPTIONS)[];
+  /** @param seed the given one, or a random one. @throws UsageError */
+  readonly read: (given: Given, args: readonly string[], seed: number) => Command;
+}
+
+const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'strictTiming'] as const;
+
+/** By name and arguments, in Commander's syntax. */
+const COMMANDS: Readonly<Record<string, Definition>> = {
+  gate: {
+    says: `run all scenarios of the resilience gate${inCheckout(' (default command; `help gate` lists its options)')}`,
+    options: [...OF_A_RUN, 'quick', 'failFast', 'allowSkip'],
+    read: ({ failFast, allowSkip, ...given }, _, seed) => ({
+      command: 'gate',
+      ...runOf(given, seed),
+      quick: given.quick === true,
+      failFast,
+      allowSkip,
+    }),
+  },
+  'run [scenario]': {
+    says: 'run one scenario, by its name or file',
+    options: [...OF_A_RUN, 'rounds', 'duration', 'from'],
+    read: (given, [scenario = null], seed) => ({
+      command: 'run',
+      ...runOf(given, seed),
+      scenario:
+        scenario ??
+        (given.target === undefined && !IS_PACKAGED
+          ? refuse('run needs a scenario; `list` names them')
+          : null),
+      rounds: given.rounds,
+      durationMs: given.duration ?? null,
+      from: given.from,
+    }),
+  },
+  list: {
+    says: 'list all scenarios; the gate runs those marked gate or quick, and --quick only the latter',
+    needsCheckout: true,
+    read: () => ({ command: 'list' }),
+  },
+  'explore [compose-files...]': {
+    says: 'search for faults that break a claim; shrink a failure, and write it as a scenario and a jest test',
+    options: [
+      'target',
+      'duration',
+      'faults',
+      'var',
+      'repeats',
+      'out',
+      'cluster',
+      'nodes',
+      'seed',
+      'results',
+      'json',
+    ],
+    read: (given, compose, seed) => ({
+      command: 'explore',
+      ...runOf(given, seed),
+      compose:
+        compose.length > 0 && (given.target ?? given.cluster) !== undefined
+          ? refuse('compose files go with neither --target nor --cluster')
+          : compose,
+      budgetMs: given.duration ?? 300_000,
+      kinds: given.faults,
+      variables: Object.fromEntries((given.var ?? []).map(variableOf)),
+      repeats: given.repeats,
+      out: given.out ?? 'resilience',
+    }),
+  },
+  'replay <run>': {
+    says: 'repeat a run: same scenario, backend, nodes and seed',
+    options: ['target', 'results', 'json'],
+    read: ({ target = null, results }, [run = '']) => ({
+      command: 'replay',
+      run,
+      target,
+      results,
+    }),
+  },
+  'shrink <run>': {
+    says: 'find the fewest and shortest faults with which a failed run still fails',
+    options: ['target', 'results', 'runs'],
+    read: ({ target = null, results, runs }, [run = '']) => ({
+      command: 'shrink',
+      run,
+      target,
+      results,
+      runs,
+    }),
+  },
+  'export <run>': {
+    says: "print the history of a target's run in Jepsen's format, for other checkers",
+    options: ['workload', 'results'],
+    read: ({ workload, results }, [run = '']) => ({ command: 'export', run, workload, results }),
+  },
+  mutants: {
+    says: `plant bugs in ${inCheckout('the nodes, or in ')}a --target; the lab must catch each`,
+    options: [
+      'only',
+      'scenario',
+      'patch',
+      'checkout',
+      'skipControls',
+      'cluster',
+      'target',
+      'nodes',
+      'seed',
+      'results',
+    ],
+    read: (given, _, seed) => ({
+      command: 'mutants',
+      ...runOf(given, seed),
+      backend:
+        given.cluster === 'simulated' ? refuse('mutants are real nodes') : (given.cluster ?? 'processes'),
+      only: given.only ?? null,
+      scenario: given.scenario ?? null,
+      patches: given.patch ?? [],
+      checkouts: given.checkout ?? [],
+      hasControls: given.skipControls !== true,
+    }),
+  },
+  adversaries: {
+    says: 'let Byzantine members and holders of the cluster key attack three honest nodes',
+    needsCheckout: true,
+    options: ['only', 'cluster', 'weakened', 'results'],
+    read: ({ only = null, weakened = false, cluster = weakened ? 'processes' : 'containers', results }) => {
+      if (cluster === 'simulated') return refuse('adversaries attack real nodes; see `npm run sim -- liars`');
+      if (weakened && cluster !== 'processes') refuse('weakened nodes run as processes only');
+      return { command: 'adversaries', only, backend: cluster, isWeakened: weakened, results };
+    },
+  },
+  'new [compose-files...]': {
+    says: 'start a copy of your compose project once, and write a target and a first scenario for it',
+    options: ['out', 'profile', 'envFile', 'start', 'startLimit'],
+    read: (
+      { out = 'resilience', profile: profiles, envFile: envFiles, start, startLimit: startLimitMs },
+      compose,
+    ) => ({
+      command: 'new',
+      compose,
+      out,
+      profiles,
+      envFiles,
+      start,
+      startLimitMs,
+    }),
+  },
+  'target <check|schema> [file]': {
+    says: 'check a target, and start nothing; `target schema [experiment]` prints a JSON Schema',
+    options: ['json'],
+    read: ({ json }, [verb, what]) => {
+      if (verb === 'schema' && json) refuse('a schema is JSON already; leave out --json');
+      if (verb === 'check' && what !== undefined) return { command: 'target-check', target: what };
+      if (verb === 'schema' && (what === undefined || what === 'experiment'))
+        return { command: 'target-schema', of: what ?? 'target' };
+      return refuse('use target check <file>, target schema or target schema experiment');
+    },
+  },
+  'pack <run>': {
+    says: 'pack the evidence of a run or a gate into one signed archive',
+    options: ['results', 'key', 'out'],
+    read: ({ results, key, out = null }, [run = '']) => ({
+      command: 'pack',
+      run,
+      results,
+      key,
+      out,
+    }),
+  },
+  'verify <pack>': {
+    says: 'check a pack offline: signature and hashes, then every checker again on its history',
+    options: ['trust', 'wholeGate'],
+    read: ({ trust = null, wholeGate = false }, [pack = '']) => ({
+      command: 'verify',
+      pack,
+      trust,
+      needsWholeGate: wholeGate,
+    }),
+  },
+  doctor: {
+    says: 'check which faults this machine supports; builds a helper image and starts a few containers',
+    options: ['json'],
+    read: () => ({ command: 'doctor' }),
+  },
+  clean: {
+    says: 'remove what killed runs left behind',
+    options: ['force'],
+    read: ({ force = false }) => ({ command: 'clean', force }),
+  },
+};
+
+export const EXITS = `
+Exit codes: 0 pass, 1 fail, 2 inconclusive (a fault is not proven, or too little was seen)
+            or unsupported, 3 error of the lab or wrong usage, 130 interrupted`;
+
+/** @throws UsageError */
+export function parseCommand(args: readonly string[], randomSeed: () => number): Command {
+  let [text, found]: [string, Command | null] = ['', null];
+  const program = programOf(
+    (more) => (text += more),
+    (read, given, words) => (found = read(given, words, given.seed ?? randomSeed())),
+  );
+  // Commander's own default command would take a mistyped command for an argument of the gate.
+  const isGate = /^-(?!(h|-help|V|-version)$)/.test(args[0] ?? '-');
+  try {
+    if (IS_PACKAGED && args.length === 0) program.help();
+    program.parse(isGate ? ['gate', ...args] : args, { from: 'user' });
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error;
+    if (error.code === 'commander.help' && error.exitCode !== 0) refuse('unknown command; see --help');
+    if (error.exitCode !== 0) refuse(error.message.replace(/^error: /, '').replaceAll('\n', ' '));
+  }
+  return found ?? { command: 'help', text };
+}
+
+/** All commands with their options. The reference page is generated from it. */
+export function programOf(
+  writeOut: (help: string) => void = () => undefined,
+  onCommand?: (read: Definition['read'], given: Given, args: readonly string[]) => void,
+): Program {
+  const manifest = readFileSync(
+    new URL(IS_PACKAGED ? 'package.json' : '../../package.json', import.meta.url),
+  );
+  const program = new Program(PROGRAM)
+    .version((JSON.parse(String(manifest)) as { readonly version: string }).version)
+    .addHelpText('afterAll', EXITS)
+    .configureOutput({ writeOut, writeErr: () => undefined })
+    .exitOverride();
+  for (const [usage, { says, needsCheckout, options = [], read }] of Object.entries(COMMANDS)) {
+    if (IS_PACKAGED && needsCheckout) continue;
+    const command = program.command(usage).description(says);
+    for (const name of options)
+      if (!IS_PACKAGED || !OF_THE_LATTICE.includes(name)) command.addOption(OPTIONS[name]);
+    command.action(() => onCommand?.(read, command.opts<Given>(), command.args));
+  }
+  return program;
+}
+
+function runOf(given: Given, seed: number): Choices {
+  const { cluster = 'containers', target, nodes = null, results, strictTiming } = given;
+  if (target === undefined && nodes !== null && nodes < 3) refuse(`--nodes must be at least 3, not ${nodes}`);
+  return {
+    target,
+    backend: cluster,
+    nodes,
+    seed,
+    results,
+    ...(given.seed !== undefined && { isSeedGiven: true }),
+    ...(strictTiming && { strictTiming }),
+  };
+}
+
+function variableOf(text: string): readonly [name: string, value: string] {
+  const [, name, value = ''] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
+  return name === undefined ? refuse(`--var must be like name=value, not ${text}`) : [name, value];
+}
+
+function appended(text: string, earlier: readonly string[] = []): readonly string[] {
+  return [...earlier, text];
+}
+
+function refuse(why: string): never {
+  throw new UsageError(why);
+}
+
+function durationOf(text: string): number {
+  const [, digits, unit] = /^(\d+)([smh])$/.exec(text) ?? [];
+  const seconds = Number(digits) * (unit === 'h' ? 3_600 : unit === 'm' ? 60 : 1);
+  if (seconds >= 1 && seconds <= 24 * 3_600) return seconds * 1_000;
+  throw new InvalidArgumentError('It must be like 90s, 20m or 2h, up to 24h.');
+}
+
+/** Accepts upper case, colons and spaces, as `openssl` prints them or a person types them. */
+function fingerprintOf(text: string, earlier: string | undefined): string {
+  if (earlier !== undefined) throw new InvalidArgumentError('The option may be given only once.');
+  const fingerprint = text.toLowerCase().replaceAll(/[:\s]/g, '');
+  if (/^[0-9a-f]{64}$/.test(fingerprint)) return fingerprint;
+  throw new InvalidArgumentError('It must have 64 hexadecimal digits.');
+}

@@ -1,0 +1,77 @@
+/** From a command line to its runs and its exit code. The runs themselves are replaced. */
+import { newDirectory } from '../../test/support/directory.ts';
+import { briefKill, fakeTarget } from '../../test/support/lab/fake-target.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
+import { parseCommand } from './cli.ts';
+import type { Verdict } from '../core/verdict.ts';
+import * as directories from '../core/run/run-directory.ts';
+import { dialectOf } from '../compose/dialect.ts';
+
+const { jest } = import.meta;
+const { unstable_mockModule: replace } = jest as unknown as {
+  readonly unstable_mockModule: (name: string, make: () => object) => void;
+};
+const scenario = { ...briefKill(), seed: 5 };
+let verdict: Verdict = 'pass';
+const run = jest.fn(async () => ({ directory: 'run', proofs: [], results: { ...sampleResults(), verdict } }));
+
+replace('../core/run/run.ts', () => ({ run, scheduleOf: () => ({ steps: [{ holdMs: 2_000 }] }) }));
+replace('../backends/docker/environment.ts', () => ({
+  describeEnvironment: async () => sampleResults().environment,
+}));
+replace('../core/run/run-directory.ts', () => ({
+  ...directories,
+  findRun: (name: string) => name,
+  readOrder: () => ({ schedule: { settings: {} } }),
+  readResults: (name: string) => ({
+    ...sampleResults(),
+    ...(name === 'experiment' && { target: 'shop', scenario: 'shop/kill' }),
+    verdict: 'fail',
+    checks: [{ checker: 'broken', verdict: 'fail' }],
+  }),
+}));
+replace('../compose/open.ts', () => ({
+  targetOf: null,
+  readCheckedTarget: null,
+  readTarget: async () => ({
+    ...dialectOf(fakeTarget(() => undefined)),
+    name: 'shop',
+    properties: [],
+    gate: [{ scenario }],
+  }),
+}));
+const { perform } = await import('./commands.ts');
+
+beforeEach(() => {
+  verdict = 'pass';
+  jest.clearAllMocks();
+  jest.spyOn(console, 'log').mockReturnValue();
+  jest.spyOn(console, 'error').mockReturnValue();
+  jest.spyOn(process.stdout, 'write').mockReturnValue(true);
+  jest.replaceProperty(process, 'env', { ...process.env, GITHUB_STEP_SUMMARY: '' });
+});
+afterEach(() => jest.restoreAllMocks());
+
+it.each(['shrink scenario', 'shrink experiment --target shop'])(
+  '%s exits with 3 if the lab fails',
+  async (line) => {
+    expect(await chaos(line)).toBe(0);
+    verdict = 'error';
+    expect(await chaos(line)).toBe(3);
+  },
+);
+
+it.each([
+  ['run --seed 0', 0],
+  ['gate --seed 7', 7],
+  ['run', 5],
+  ['gate', 5],
+])('%s plays an experiment that has seed 5 with seed %i', async (line, seed) => {
+  await chaos(`${line} --target shop`);
+  expect(run).toHaveBeenCalledWith(expect.objectContaining({ seed }));
+});
+
+function chaos(line: string): Promise<number> {
+  const command = parseCommand([...line.split(' '), '--results', newDirectory()], () => 42);
+  return perform(command, new AbortController().signal);
+}

@@ -1,0 +1,90 @@
+/** `chaos doctor`: tries what this machine supports, and says what to do about the rest. */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { connectEngine, listLabelled, removeLabelled } from '../backends/docker/engine.ts';
+import { FAULTS_IMAGE, NODE_IMAGE, ensureFaultsImage, inspectImage } from '../backends/docker/image.ts';
+import { BackendUnavailableError } from '../core/cluster.ts';
+import { diagnoseContainers, diagnoseProcesses, whyFails } from '../faults/diagnosis.ts';
+import type { FaultDiagnosis } from '../faults/diagnosis.ts';
+import { KINDS } from '../faults/registry.ts';
+import { addToJson } from '../core/util/json-output.ts';
+import { inCheckout, IS_PACKAGED } from '../core/util/program.ts';
+import { isEngineRequired } from './without-engine.ts';
+
+const TRY_NETEM = 'tc qdisc add dev lo root netem delay 1ms';
+
+/** @returns exit code: 0 when the lab can run, 3 when it cannot */
+export async function diagnose(say: (line: string) => void, signal: AbortSignal): Promise<number> {
+  const checks: object[] = [];
+  addToJson({ checks });
+  const report = (what: string, ok: boolean, detail: string): void => {
+    checks.push({ what, ok, detail });
+    say(`${ok ? 'yes' : 'no '}  ${what.padEnd(27)} ${detail}`);
+  };
+  const tellFaults = (backend: string, faults: readonly FaultDiagnosis[]): void => {
+    for (const { kind, reason } of faults)
+      report(
+        kind + inCheckout(`, ${backend}`),
+        reason === null,
+        reason === null ? 'supported' : `unsupported: ${reason}`,
+      );
+  };
+  if (!IS_PACKAGED) {
+    report('processes', true, `Node ${process.version}; run with --cluster processes`);
+    tellFaults('processes', diagnoseProcesses());
+  }
+  const engine = await connectEngine().catch((error: unknown) => {
+    if (!(error instanceof BackendUnavailableError)) throw error;
+    report('engine', false, error.message);
+    return null;
+  });
+  if (engine === null) {
+    if (IS_PACKAGED) return 3;
+    const runs = !isEngineRequired();
+    report('gate', runs, runs ? 'runs on processes, not containers' : 'needs an engine, because CI is set');
+    return runs ? 0 : 3;
+  }
+  const { dockerode } = engine.container;
+  const version = await dockerode.version();
+  report('engine', true, `Docker ${version.Version}, kernel ${version.KernelVersion ?? 'unknown'}`);
+  const compose = await output('docker', ['compose', 'version', '--short']);
+  report(
+    'compose',
+    compose !== null,
+    compose ?? `the plugin docker-compose is missing${inCheckout(': scripts/bootstrap/docker-engine.sh')}`,
+  );
+  if (!IS_PACKAGED) {
+    const isThere = (await inspectImage(engine, NODE_IMAGE)) !== null;
+    report('node image', true, isThere ? NODE_IMAGE : `${NODE_IMAGE} is not there yet: a run builds it`);
+  }
+
+  await ensureFaultsImage(engine, say, signal);
+  report('faults image', true, FAULTS_IMAGE);
+  const runId = `doctor-${process.pid}`;
+  try {
+    if (!IS_PACKAGED) {
+      const netem = await whyFails(engine, runId, TRY_NETEM, ['NET_ADMIN']);
+      report('netem', netem === null, netem ?? 'the kernel has it; the lab still delays with proxies');
+    }
+    const faults = await diagnoseContainers(engine, runId);
+    tellFaults('containers', IS_PACKAGED ? faults.filter(worksOnTargets) : faults);
+    return compose === null || faults.some(({ kind, reason }) => kind === 'partition' && reason !== null)
+      ? 3
+      : 0;
+  } finally {
+    await removeLabelled(engine, await listLabelled(engine, runId));
+  }
+}
+
+function worksOnTargets({ kind }: FaultDiagnosis): boolean {
+  const way = KINDS.get(kind)?.backends.containers ?? {};
+  return 'anyProject' in way && way.anyProject === true;
+}
+
+async function output(command: string, args: readonly string[]): Promise<string | null> {
+  try {
+    return (await promisify(execFile)(command, [...args])).stdout.trim();
+  } catch {
+    return null;
+  }
+}

@@ -1,0 +1,211 @@
+/** A copy of a target's compose project, started and removed by the lab. */
+import { randomBytes } from 'node:crypto';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { ComposeCluster } from '../backends/docker/cluster.ts';
+import type { Replica } from '../backends/docker/cluster.ts';
+import { labelsOf } from '../backends/docker/engine.ts';
+import { localBaseImage } from '../backends/docker/image.ts';
+import { FULLY_EQUIPPED } from '../backends/site.ts';
+import type { Equipment } from '../backends/site.ts';
+import { breakable } from '../faults/cluster.ts';
+import type { Breakable } from '../faults/cluster.ts';
+import { withDisks, withVolumes } from './disks.ts';
+import { endOfLog } from '../core/cluster.ts';
+import type { Death } from '../core/cluster.ts';
+import { FaultError } from '../core/fault.ts';
+import { BadFileError } from '../core/util/files.ts';
+import { allOrFirstError } from '../core/util/settle.ts';
+import { NotSteadyError } from '../core/lab.ts';
+import { MountCopier } from './mount-copier.ts';
+import { withCopiedMounts } from './mounts.ts';
+import { networksOf } from './networks.ts';
+import { TargetNode } from './node.ts';
+import { ask, isOk } from './probe.ts';
+import type { Probe } from './probe.ts';
+import { copyOf, readProject } from './project.ts';
+import type { Project } from './project.ts';
+import { refuseUnfit } from './refusals.ts';
+import { environmentOf, nodeNameOf, servesClients } from './target.ts';
+import type { Description } from './target.ts';
+import type { Variables } from './template.ts';
+
+export interface TargetClusterOptions {
+  readonly runId: string;
+  readonly variables: Variables;
+  readonly signal: AbortSignal;
+  readonly progress: (line: string) => void;
+  /** The services that name a disk get one that the lab can fill up or cut the power of. */
+  readonly hasDisks: boolean;
+  /** Gets the project's settings before anything is built or started. */
+  readonly onProject?: (project: Project) => void;
+  /** Not called for a service that may restart. */
+  readonly died?: (death: Death) => void;
+}
+
+/** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
+const PROBE_TIMEOUT_MS = 3_000;
+
+export class TargetCluster extends ComposeCluster<TargetNode> implements Breakable {
+  readonly target: Description;
+  /** with `secret`, which is random for each run */
+  readonly variables: Variables;
+  /** Until the first fault, a node that ends with 0 is a job and has not crashed. */
+  hasFaults = false;
+  declare readonly supports: Breakable['supports'];
+  declare readonly fault: Breakable['fault'];
+  readonly #options: TargetClusterOptions;
+  /** Before that, a service may well exit until those that it needs are there. */
+  #isOpen = false;
+  #project: Project | undefined;
+
+  constructor(engine: ContainerRuntimeClient, target: Description, options: TargetClusterOptions) {
+    super(engine, options.runId);
+    this.target = target;
+    this.variables = { ...options.variables, secret: randomBytes(24).toString('hex') };
+    this.#options = options;
+    breakable(this);
+  }
+
+  get equipment(): Equipment {
+    const roles = new Set(Object.values(this.target.services).flatMap(({ ports }) => Object.keys(ports)));
+    const lacks = { ...FULLY_EQUIPPED.lacks, disks: this.disks.lack };
+    const networks = networksOf({ ...this.target, project: this.#project });
+    return { ...FULLY_EQUIPPED, lacks, portRoles: [...roles], isForeign: true, networks };
+  }
+
+  /** The nodes that clients use. */
+  get servers(): readonly TargetNode[] {
+    return this.nodes.filter(({ service }) => servesClients(service, this.target));
+  }
+
+  /** Call `close` also when this fails. @throws BadFileError */
+  async open(): Promise<void> {
+    const { hasDisks, signal, progress } = this.#options;
+    if (this.target.containers !== undefined) {
+      await this.adopt(this.target.containers);
+      this.#isOpen = true;
+      return;
+    }
+    const env = await this.#environment();
+    const project = await readProject(this.target, this.project, { env, signal });
+    this.#options.onProject?.(project);
+    this.#project = project;
+    await refuseUnfit(project, this.target);
+    const copier = new MountCopier(this.engine, {
+      ...this.#options,
+      limitMib: this.target['copy-limit-mib'],
+    });
+    const copy = await withCopiedMounts(copyOf(project, this.target, labelsOf(this.runId)), copier);
+    const isolated = withVolumes(copy, this.target);
+    progress('building and starting the project');
+    await this.up({
+      files: [],
+      override: hasDisks ? await withDisks(isolated, this.target, this.disks) : isolated,
+      env,
+      builds: true,
+      beforeStart: async () => {
+        if (hasDisks) await allOrFirstError(this.nodes.map((node) => this.#findDisk(node)));
+      },
+      signal,
+    }).catch(async (error: unknown) => {
+      // Another lab may have taken a fixed subnet in the meantime.
+      await refuseUnfit(project, this.target);
+      throw error;
+    });
+    this.#isOpen = true;
+  }
+
+  /** How much longer than usual the nodes may take to get ready: the longest `start_period` of their health checks. */
+  async startPeriodMs(): Promise<number> {
+    const all = await Promise.all(this.nodes.map((node) => node.inspect()));
+    return Math.max(0, ...all.map(({ Config }) => (Config.Healthcheck?.StartPeriod ?? 0) / 1e6));
+  }
+
+  /** Waiting would not help a node that has ended before any fault. @throws NotSteadyError */
+  async requireRunning(): Promise<void> {
+    for (const node of this.nodes.filter(({ state }) => state === 'stopped')) {
+      const { Status, ExitCode } = (await node.inspect()).State;
+      if (
+        ExitCode === 0 &&
+        (Status === 'exited' || (Status === 'restarting' && !node.service['may-restart']))
+      )
+        throw new NotSteadyError(
+          `${node.name} ended with 0 before any fault, so it is a job. Remove it from the target's services and steps`,
+        );
+      if (Status === 'exited')
+        throw new NotSteadyError(
+          `${node.name} ended with ${ExitCode} before any fault: ${endOfLog(await node.logs())}`,
+        );
+    }
+  }
+
+  /** @returns null if the probe is ok, else its answer or why there is none */
+  async trouble(node: TargetNode, probe: Probe, timeoutMs = PROBE_TIMEOUT_MS): Promise<string | null> {
+    try {
+      const answer = await ask(node, probe, this.variables, AbortSignal.timeout(timeoutMs));
+      return isOk(probe, answer) ? null : answer.slice(0, 200);
+    } catch (error) {
+      return (error as Error).message;
+    }
+  }
+
+  /** @returns null if the node is ready, else why not */
+  whyNotReady(node: TargetNode): Promise<string | null> {
+    return node.whyNotReady();
+  }
+
+  /**
+   * Flushes what the project wrote during set-up, so that it survives a power loss as it would after a day in service.
+   * @throws FaultError if it wrote nothing: then its data is elsewhere, and a fault of this disk proves nothing
+   */
+  async flushDisks(): Promise<void> {
+    for (const { name, disk } of this.nodes)
+      if ((await disk?.flush()) === false) throw new FaultError(`${name} has no files on its disk`);
+  }
+
+  protected nodesOf(replicas: readonly Replica[]): TargetNode[] {
+    return Object.entries(this.target.services).flatMap(([serviceName, service]) => {
+      const found = replicas.filter((replica) => replica.serviceName === serviceName);
+      if (found.length !== service.replicas)
+        throw new BadFileError(`compose created ${found.length} of ${serviceName}, not ${service.replicas}`);
+      const onDeath = (death: Death): void => {
+        const isJob = death.exitCode === 0 && !this.hasFaults;
+        if (this.#isOpen && !isJob && service['may-restart'] !== true) this.#options.died?.(death);
+      };
+      return found.map(
+        ({ id, number }) =>
+          new TargetNode(this, service, {
+            id,
+            serviceName,
+            name: nodeNameOf(serviceName, service, number),
+            onDeath,
+          }),
+      );
+    });
+  }
+
+  /** A named volume is on a disk already. A replica's own volume is replaced by one that is. */
+  async #findDisk(node: TargetNode): Promise<void> {
+    if (node.stateDirectory === null) return;
+    try {
+      const { volume, at } = await node.stateVolume();
+      // A container that is replaced cannot keep its place in a shared network.
+      if (this.disks.under(volume) === null && node.networkOwner.sharers.length > 0)
+        throw new FaultError(`${node.name} shares a network, so its disk must be a named volume`);
+      const own = this.disks.under(volume) === null ? await this.disks.create() : null;
+      if (own !== null) await node.recreate({ volumes: { [at]: own } });
+      node.disk = this.disks.under(own ?? volume);
+    } catch (error) {
+      if (!(error instanceof FaultError)) throw error;
+      this.disks.lack = error.message;
+    }
+  }
+
+  async #environment(): Promise<Readonly<Record<string, string>>> {
+    const base = await localBaseImage(this.engine);
+    return {
+      ...(base !== null && { AETHEL_BASE_IMAGE: base }),
+      ...environmentOf(this.target, this.variables),
+    };
+  }
+}

@@ -1,0 +1,92 @@
+/** The commands of the lab that concern targets. Each returns its exit code. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { z } from 'zod';
+import { UsageError } from '../../sim/usage-error.ts';
+import { jepsenHistoryOf } from '../report/jepsen.ts';
+import type { HistoryLine } from '../core/history/line.ts';
+import { readHistory } from '../core/history/read.ts';
+import { errorMessage } from '../core/util/error-message.ts';
+import { addToJson } from '../core/util/json-output.ts';
+import { PROGRAM } from '../core/util/program.ts';
+import { EXIT_CODES } from '../core/verdict.ts';
+import { table, told } from '../report/text.ts';
+import { run } from '../core/run/run.ts';
+import type { RunOptions } from '../core/run/run.ts';
+import { FILES, newRunId, RunUnreadableError } from '../core/run/run-directory.ts';
+import type { GateEntry } from '../core/target.ts';
+import { jsonSchemaOf } from '../core/scenario/file.ts';
+import { ANY_TARGET } from './dialect.ts';
+import { mutantsOf } from './mutants.ts';
+import { readCheckedTarget } from './open.ts';
+import type { FileTarget } from './open.ts';
+import { scaffold } from './scaffold.ts';
+import { randomScenario, readScenario } from './scenarios.ts';
+import { readDescription, scaled, TargetFile } from './target.ts';
+
+type Chosen = Pick<RunOptions, 'resultsIn' | 'signal' | 'progress' | 'nodes' | 'seed'>;
+
+const ONCE = { backend: 'containers', rounds: 1, durationMs: null } as const;
+
+/** @param name a scenario of the target's gate, `random`, or a file; null: the first of the gate */
+export function entryOf({ gate, description }: FileTarget, name: string | null): GateEntry {
+  const found = gate.find(({ scenario }) => name === null || scenario.name === name);
+  if (found !== undefined) return found;
+  if (name === 'random') return { scenario: randomScenario(description) };
+  if (name !== null && existsSync(name)) return { scenario: readScenario(name, description) };
+  const names = [...gate.map(({ scenario }) => scenario.name), 'random'].join(', ');
+  throw new UsageError(`name the file of an experiment, or one of the target's: ${names}`);
+}
+
+export async function performMutants(file: string, options: Chosen): Promise<number> {
+  const target = scaled(await readDescription(file), options.nodes);
+  const resultsIn = path.join(options.resultsIn, `mutants-${target.name}-${newRunId()}`);
+  const rows: string[][] = [];
+  for (const { name, proofIn, options: changed } of mutantsOf(target)) {
+    const progress = (line: string): void => options.progress(`${name}: ${line}`);
+    const ended = await run({ ...options, ...changed, ...ONCE, resultsIn, progress });
+    const { verdict, reasons } = ended.results;
+    if (verdict === 'interrupted' || verdict === 'error') return told(ended);
+    const proof = proofIn(ended);
+    rows.push([name, proof === null ? 'WRONG' : 'right', proof ?? `${verdict}: ${reasons[0] ?? ''}`]);
+  }
+  console.log(['', ...table(['planted', 'the lab is', ''], rows), `reports: ${resultsIn}`].join('\n'));
+  return rows.every(([, judged]) => judged === 'right') ? EXIT_CODES.pass : EXIT_CODES.fail;
+}
+
+/** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
+export async function checkTarget(file: string): Promise<number> {
+  const { gate } = await readCheckedTarget(file);
+  const names = gate.map(({ scenario }) => scenario.name);
+  addToJson({ target: file, experiments: names });
+  console.log(`${file} is valid. Its experiments: ${names.join(', ') || 'none'}`);
+  return EXIT_CODES.pass;
+}
+
+/** @param directory of a run. @throws RunUnreadableError, UsageError */
+export async function performExport(directory: string, workload: string): Promise<number> {
+  const file = path.join(directory, FILES.history);
+  const lines: HistoryLine[] = [];
+  try {
+    for await (const line of readHistory(file)) lines.push(line);
+  } catch (error) {
+    throw new RunUnreadableError(`${file}: ${errorMessage(error)}`);
+  }
+  console.log(jepsenHistoryOf(lines, workload).join('\n'));
+  return EXIT_CODES.pass;
+}
+
+/** JSON Schema, for editors. */
+export function printSchema(of: 'target' | 'experiment'): number {
+  const schema = of === 'target' ? z.toJSONSchema(TargetFile, { io: 'input' }) : jsonSchemaOf(ANY_TARGET);
+  console.log(JSON.stringify(schema, null, 2));
+  return EXIT_CODES.pass;
+}
+
+export async function performNew(...given: Parameters<typeof scaffold>): Promise<number> {
+  const [target = '', ...others] = await scaffold(...given);
+  console.log(`wrote ${[target, ...others].join(' and ')}`);
+  await checkTarget(target);
+  console.log(`Read both, then run: ${PROGRAM} run --target ${target}`);
+  return EXIT_CODES.pass;
+}

@@ -1,0 +1,108 @@
+/** A container of a target, with what the target's file says about its service. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Answer } from '../backends/lab-node.ts';
+import { ContainerNode } from '../backends/docker/node.ts';
+import type { NodeModules, NodeOptions } from '../backends/docker/node.ts';
+import type { Endpoint } from '../backends/docker/sidecar.ts';
+import { isTcp, numberOf } from '../core/util/port.ts';
+import { errorMessage } from '../core/util/error-message.ts';
+import { FaultError } from '../core/fault.ts';
+import type { Asked } from '../workloads/adapter/adapter-types.ts';
+import { untilAborted } from './probe.ts';
+import type { Probe } from './probe.ts';
+import { commandOf } from './project.ts';
+import type { Service, Description } from './target.ts';
+
+type TargetModules = NodeModules & {
+  readonly target: Description;
+  readonly nodes: readonly TargetNode[];
+  trouble(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
+};
+
+/** The engine's default. */
+const HEALTH_TIMEOUT_MS = 30_000;
+
+export class TargetNode extends ContainerNode implements Asked {
+  readonly service: Service;
+  readonly #cluster: TargetModules;
+
+  constructor(cluster: TargetModules, service: Service, options: Omit<NodeOptions, 'ports'>) {
+    super(cluster, { ...options, ports: service.ports });
+    this.service = service;
+    this.#cluster = cluster;
+  }
+
+  override get stateDirectory(): string | null {
+    return this.service.disk ?? null;
+  }
+
+  override async onState(script: string): Promise<string> {
+    const own = await this.stateVolume();
+    for (const other of this.#cluster.nodes)
+      if (other.state === 'running' && isDeepStrictEqual(await other.stateVolume().catch(() => null), own))
+        throw new FaultError(`${other.name} runs on the state of ${this.name}`);
+    return super.onState(script);
+  }
+
+  get clientRole(): string {
+    return this.#cluster.target.clients.port;
+  }
+
+  override endpoint(role = this.clientRole): Endpoint {
+    return super.endpoint(role);
+  }
+
+  /** Only while it is frozen. Whether it gets ready after a fault is a finding about the target, not evidence. */
+  override async ask(limitMs: number): Promise<Answer | null> {
+    const { ready } = this.service;
+    if (ready === undefined || this.state !== 'frozen') return null;
+    return (await this.#cluster.trouble(this, ready, limitMs)) === null ? 'answered' : 'silent';
+  }
+
+  /** @returns null if it is ready now, else why not */
+  async whyNotReady(): Promise<string | null> {
+    if (this.state !== 'running') return this.state;
+    if (await this.#hasLostNetwork())
+      return `its network ended with ${this.networkOwner.name}; it must restart to join the new one`;
+    if (this.service.ready !== undefined) return this.#cluster.trouble(this, this.service.ready);
+    const unhealthy = await this.#whyUnhealthy();
+    if (unhealthy !== null) return `health check: ${unhealthy}`;
+    // An image may expose ports that nothing listens on, so one open port is enough.
+    const forClients = this.ports[this.#cluster.target.clients.port];
+    const ports = forClients === undefined ? Object.values(this.ports) : [forClients];
+    return ports.length === 0 || (await this.#isAnyOpen(ports))
+      ? null
+      : `nobody listens on ${ports.join(', ')}`;
+  }
+
+  async listens(role = this.clientRole): Promise<boolean> {
+    // The kernel of a frozen node still accepts connections.
+    return this.state !== 'frozen' && this.#isAnyOpen([this.ports[role] ?? 0]);
+  }
+
+  async #isAnyOpen(ports: readonly Service['ports'][string][]): Promise<boolean> {
+    const reaches = await this.sidecar.probe(
+      ports.filter(isTcp).map((port) => ({ host: this.address, port })),
+    );
+    for (const port of ports) if (!isTcp(port) && (await this.sidecar.isBound(numberOf(port)))) return true;
+    return reaches.includes('open');
+  }
+
+  async #hasLostNetwork(): Promise<boolean> {
+    if (this.networkOwner === this) return false;
+    const [own, owner] = await Promise.all([this.status(), this.networkOwner.status()]);
+    return owner.life === null || Date.parse(owner.life) > Date.parse(own.life ?? '');
+  }
+
+  /** Runs the container's health check. The engine's own verdict may be older than the last fault. */
+  async #whyUnhealthy(): Promise<string | null> {
+    const { Test = [], Timeout = 0 } = (await this.inspect()).Config.Healthcheck ?? {};
+    const command = commandOf(Test);
+    if (command === null) return null;
+    const running = this.execute(command);
+    return untilAborted(running, AbortSignal.timeout(Math.ceil(Timeout / 1e6) || HEALTH_TIMEOUT_MS)).then(
+      ({ exitCode, output }) => (exitCode === 0 ? null : `${exitCode} ${output.slice(0, 200)}`.trim()),
+      errorMessage,
+    );
+  }
+}

@@ -1,0 +1,89 @@
+/** A target file as a target of the lab: each run gets a new copy of its compose project. */
+import { z } from 'zod';
+import { connectEngine } from '../backends/docker/engine.ts';
+import { ensureFaultsImage } from '../backends/docker/image.ts';
+import { preparationFor } from '../faults/registry.ts';
+import { REDACTED } from '../core/util/secrets.ts';
+import { specsOf } from '../core/nemesis/schedule.ts';
+import type { Opened, OpenOptions, Target } from '../core/target.ts';
+import { CLAIMS } from './claims.ts';
+import { TargetCluster } from './cluster.ts';
+import { dialectOf } from './dialect.ts';
+import { TargetDriver } from './driver.ts';
+import { readProject } from './project.ts';
+import { refuseUnfit } from './refusals.ts';
+import { readGate, readScenario } from './scenarios.ts';
+import { environmentOf, readDescription, scaled } from './target.ts';
+import type { Description } from './target.ts';
+import { fill } from './template.ts';
+import type { Variables } from './template.ts';
+
+export interface FileTarget extends Target {
+  readonly name: string;
+  readonly description: Description;
+}
+
+/** Reads the target, its adapter and the scenarios of its gate. @throws BadFileError */
+export async function readTarget(file: string): Promise<FileTarget> {
+  return targetOf(await readDescription(file));
+}
+
+/** Also reads the compose files, which say which nodes have no network of their own. @throws BadFileError */
+export async function readCheckedTarget(file: string): Promise<FileTarget> {
+  const description = await readDescription(file);
+  const env = environmentOf(description, { ...description.variables, secret: 'secret' });
+  const project = await readProject(description, 'check', { env });
+  await refuseUnfit(project, description);
+  return targetOf({ ...description, project });
+}
+
+/** @param stableMs see `TargetDriver`. @throws BadFileError */
+export function targetOf(description: Description, stableMs?: number): FileTarget {
+  return {
+    ...dialectOf(description),
+    name: description.name,
+    description,
+    properties: [...Object.keys(CLAIMS), 'stays-up'],
+    gate: readGate(description),
+    parse: (source, { file, nodes }) =>
+      readScenario(file, description, { nodes: nodes ?? undefined }, source),
+    open: (options) => open(scaled(description, options.nodes), options, stableMs),
+  };
+}
+
+async function open(description: Description, options: OpenOptions, stableMs?: number): Promise<Opened> {
+  const { runId, schedule, secrets, signal, progress } = options;
+  const variables = variablesOf(description, options);
+  secrets.learn([description, variables], (text) => fill(text, variables));
+  const engine = await connectEngine();
+  await ensureFaultsImage(engine, progress, signal);
+  const cluster = new TargetCluster(engine, description, {
+    runId,
+    variables,
+    hasDisks: preparationFor(specsOf(schedule)).disks !== undefined,
+    signal,
+    progress,
+    died: options.died,
+    onProject: ({ services }) => secrets.learn(services),
+  });
+  try {
+    await cluster.open();
+  } catch (error) {
+    await options.keepLogs(cluster.nodes);
+    options.cleanedUp(await cluster.close());
+    throw error;
+  }
+  return {
+    cluster,
+    images: cluster.images,
+    driver: (lab, { claims }) => new TargetDriver(lab, cluster, { claims, secrets, stableMs }),
+  };
+}
+
+/** The schedule of an earlier run lacks the variables with secrets, so a replay takes those from the target. */
+function variablesOf(description: Description, { schedule, progress }: OpenOptions): Variables {
+  const given = Object.entries(z.record(z.string(), z.string()).parse(schedule.settings['variables'] ?? {}));
+  for (const [name, value] of given)
+    if (value === REDACTED) progress(`the variable ${name} was redacted; using its value from the target`);
+  return { ...description.variables, ...Object.fromEntries(given.filter(([, value]) => value !== REDACTED)) };
+}

@@ -1,0 +1,50 @@
+/** The scenarios of a target file. Each makes all claims of its target, unless it names an exception. */
+import { BadFileError } from '../core/util/files.ts';
+import type { GateEntry } from '../core/target.ts';
+import { drawFaults } from '../core/scenario/draw.ts';
+import { propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import type { Scenario } from '../core/scenario/scenario.ts';
+import { scheduled } from '../core/scenario/scheduled.ts';
+import { dialectOf, whyNotClaimable } from './dialect.ts';
+import type { Description, Entry } from './target.ts';
+
+/** @param entry what the target's gate changes. @throws BadFileError, also if it does not fit the target */
+export function readScenario(
+  file: string,
+  description: Description,
+  entry: Partial<Entry> = {},
+  source?: string,
+): Scenario {
+  const read = readScenarioFile(file, dialectOf(description), entry.nodes ?? null, source);
+  const properties = propertiesOf([description, read, entry]);
+  for (const claim of Object.keys(properties.claims)) {
+    const problem = whyNotClaimable(claim, description);
+    if (problem !== null) throw new BadFileError(`${file}: ${claim} ${problem}`);
+  }
+  const settings = { variables: { ...(read.settings['variables'] as object), ...entry.variables } };
+  return scenarioOf({ ...read, name: entry.name ?? read.name, settings }, properties);
+}
+
+/** @throws BadFileError */
+export function readGate(description: Description): readonly GateEntry[] {
+  return description.gate.map((entry) => {
+    const { experiment, nodes = null, breaks } = entry;
+    const scenario = readScenario(experiment, description, entry);
+    const unclaimed = breaks.find((name) => !(name in scenario.claims));
+    if (unclaimed === undefined) return { scenario, nodes, breaks };
+    throw new BadFileError(
+      `${description.file}: ${scenario.name} cannot break ${unclaimed}, as it is not claimed`,
+    );
+  });
+}
+
+export function randomScenario(description: Description): Scenario {
+  const except = { availability: 'random faults may hit more nodes than the system can spare' };
+  const properties = propertiesOf([description, description.claims['availability'] ? { except } : {}]);
+  return scheduled({
+    name: 'random',
+    says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
+    ...properties,
+    steps: drawFaults,
+  });
+}

@@ -1,0 +1,177 @@
+import { globSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import fc from 'fast-check';
+import { newDirectory } from '../../test/support/directory.ts';
+import { BadFileError, parseText } from '../core/util/files.ts';
+import { readTarget } from './open.ts';
+import { Project } from './project.ts';
+import { randomScenario, readScenario } from './scenarios.ts';
+import { TargetFile } from './target.ts';
+import { scheduleOf } from '../core/run/run.ts';
+
+const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+const SHOP = `name: shop
+compose: [compose.yml]
+services:
+  web:
+    replicas: 2
+    ports: { http: 80 }
+  db: { ports: { sql: 5432 } }
+clients: { port: http }
+steady: { http: GET / }
+claims: { recovery: 1.5s }
+`;
+
+function problemsOf(text: string): readonly string[] {
+  try {
+    parseText(text, TargetFile, 't.yml');
+    return [];
+  } catch (error) {
+    if (!(error instanceof BadFileError)) throw error;
+    return error.message.split('\n');
+  }
+}
+
+describe('the file of a target', () => {
+  it.each([
+    ['replicas: 2', 'replicas: two', 't.yml:5: services.web.replicas: '],
+    ['replicas: 2', 'replica: 2', 't.yml:5: services.web: Unrecognized key: "replica"'],
+    ['{ port: http }', '{ port: web }', 't.yml:8: clients.port: no service has a port web'],
+    ['1.5s', 'soon', 't.yml:10: claims.recovery: '],
+    ['recovery: 1.5s', 'linearizable: true', 't.yml:10: claims.linearizable: needs an adapter'],
+    [
+      'http: GET /',
+      'http: GET /, tcp: x',
+      't.yml:9: steady: needs exactly one of http, tcp, connect and command',
+    ],
+    ['http: GET /', "http: 'GET /{{key}}'", 't.yml:9: steady: {{key}}: the variables here are'],
+    ['http: GET /', "tcp: '{{ node }}'", 't.yml:9: steady: {{ node }}: write {{node}}'],
+    ['http: GET /', "http: GET /, ok: '('", 't.yml:9: steady.ok: Invalid regular expression'],
+    ['http: GET /', 'http: GET /, port: sql', 't.yml:9: steady: there is no port sql here'],
+    ['http: 80', 'http: 80/udp', 't.yml:9: steady: the port http is UDP; use a command'],
+    ['5432', '65536/udp', 't.yml:7: services.db.ports.sql: must be a port from 1 to 65535'],
+    ['5432', '53/sctp', 't.yml:7: services.db.ports.sql: must be a port from 1 to 65535'],
+    ['name: shop', 'name: shop\nname: again', 't.yml:2: Map keys must be unique'],
+    ['steady: { http: GET / }', '', 't.yml:1: needs exactly one of adapter, adapter-module and steady'],
+  ])('names the line where %s became %s', (from, to, line) => {
+    expect(problemsOf(SHOP.replace(from, to))[0]).toContain(line);
+  });
+
+  it('reports all problems at once', () => {
+    expect(problemsOf(SHOP.replace('80', '0').replace('shop', 'Shop!'))).toHaveLength(2);
+  });
+
+  it('is taken or refused with a line, whatever was typed into it', () => {
+    const edit = fc.tuple(fc.nat(SHOP.length), fc.nat(8), fc.string({ maxLength: 6 }));
+    fc.assert(
+      fc.property(edit, ([at, removed, added]) => {
+        for (const problem of problemsOf(SHOP.slice(0, at) + added + SHOP.slice(at + removed)).slice(0, 1))
+          expect(problem).toMatch(/^t\.yml:\d+: /);
+      }),
+      { numRuns: 500 },
+    );
+  });
+
+  it.each(globSync('targets/*/target.yml', { cwd: ROOT }))('%s is valid, and has a gate', async (file) => {
+    expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(2);
+  });
+});
+
+describe('a network fault', () => {
+  /** `app` uses the network of `pod`, and `batch` has none. */
+  async function read(step: string, listed = 'pod: {}') {
+    const file = path.join(newDirectory(), 't.yml');
+    const more = `services:\n  app: {}\n  batch: {}\n  dns: { ports: { dns: 53/udp } }\n  ${listed}`;
+    writeFileSync(file, SHOP.replace('services:', more));
+    const services = { app: { network_mode: 'service:pod' }, batch: { network_mode: 'none' } };
+    const project = Project.parse({ name: 'shop', services });
+    const description = { ...(await readTarget(file)).description, project };
+    const source = `name: e\nsteps:\n  - kill: app\n  - { ${step} }`;
+    return readScenario('e.yml', description, {}, source);
+  }
+
+  it.each([
+    ['isolate: app', 'app uses the network of pod'],
+    ['isolate: app, direction: out', 'app uses the network of pod'],
+    ['loss: [app, db]', 'app uses the network of pod'],
+    ['dns: app', 'app uses the network of pod'],
+    ['isolate: batch', 'batch has no network'],
+    ['latency: db', 'a delay works on TCP only, and the port dns is UDP'],
+    ['latency: db, ports: [sql, dns]', 'a delay works on TCP only'],
+  ])('is refused with its line: %s', async (step, why) => {
+    await expect(read(step)).rejects.toThrow(`e.yml:4: steps.1: ${why}`);
+  });
+
+  it.each([
+    'isolate: pod',
+    'isolate: [pod, app]',
+    'isolate: pod, direction: in',
+    'isolate: db, direction: out',
+    'loss: [pod, app], ports: [dns]',
+    'latency: db, ports: [sql]',
+  ])('is possible: %s', async (step) => {
+    await expect(read(step)).resolves.toMatchObject({ name: 'e' });
+  });
+
+  it('reaches a network whose owner is not listed only if it isolates in both directions', async () => {
+    await expect(read('isolate: db', '')).resolves.toMatchObject({ name: 'e' });
+    await expect(read('isolate: db, direction: in', '')).rejects.toThrow('list pod in the target');
+  });
+});
+
+describe('a scenario of a target', () => {
+  async function read(steps: string, isRandom = false) {
+    const directory = newDirectory();
+    writeFileSync(path.join(directory, 't.yml'), SHOP);
+    writeFileSync(path.join(directory, 'e.yml'), `name: e\nhypothesis: it holds\nsteps:\n${steps}`);
+    const target = await readTarget(path.join(directory, 't.yml'));
+    const { description } = target;
+    const scenario = isRandom
+      ? randomScenario(description)
+      : readScenario(path.join(directory, 'e.yml'), description);
+    return scheduleOf({ target, scenario, nodes: null, seed: 1, rounds: 1, durationMs: null });
+  }
+
+  it('gets the claims of its target, and times in ms', async () => {
+    expect(await read('  - { kill: web-2, for: 2m }\nclaims: { availability: 250ms }')).toMatchObject({
+      steps: [{ spec: { kind: 'kill', nodes: ['web-2'] }, at: 2_000, holdMs: 120_000 }],
+      claims: { recovery: 1_500, availability: 250 },
+    });
+  });
+
+  it.each([
+    ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is not one of'],
+    ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0: there is no port peer'],
+    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of '],
+    ['  - { kill: db, how: reset }', 'Unrecognized key: "how"'],
+    ['  - { latency: db, by: 0ms }', 'steps.0.by: must be at least 1ms'],
+    ['  - power-loss: db', 'e.yml:4: steps.0: no service of shop names its disk'],
+    ['  - kill: db\nclaims: { conservation: true }', 'claims.conservation: needs an adapter'],
+    ['  - kill: db\nvariables: { x: 1 }', 'e.yml:5: variables.x: shop has no such variable'],
+  ])('is refused with %j', async (steps, line) => {
+    await expect(read(steps)).rejects.toThrow(line);
+  });
+
+  it.each([
+    ['web', ['web-1', 'web-2']],
+    ['db', ['db']],
+    ['all', ['web-1', 'web-2', 'db']],
+  ])('takes %s to be %j', async (who, nodes) => {
+    expect((await read(`  - kill: ${who}`)).steps).toMatchObject([{ spec: { nodes } }]);
+  });
+
+  it.each([
+    ['except: { recovery: it is slow }', 'it is slow'],
+    ['claims: { recovery: false }', expect.stringContaining('without a reason')],
+  ])('records %s as an exception', async (line, recovery) => {
+    const { claims, exceptions } = await read(`  - kill: db\n${line}`);
+    expect({ claims, exceptions }).toEqual({ claims: {}, exceptions: { recovery } });
+  });
+
+  it('may be random, with the claims of its target', async () => {
+    const { steps, claims } = await read('  - kill: db', true);
+    expect(steps.length).toBeGreaterThan(3);
+    expect(claims).toEqual({ recovery: 1_500 });
+  });
+});

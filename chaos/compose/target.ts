@@ -1,0 +1,212 @@
+/**
+ * A target is a file that describes somebody's compose project to the lab: which services may be struck, their ports,
+ * how to ask them, what they claim, and which experiments make up their gate.
+ *
+ * @see docs/reference/targets.md
+ */
+import path from 'node:path';
+import { z } from 'zod';
+import { isTcp, numberOf } from '../core/util/port.ts';
+import { adapterOf, importAdapter, Operations } from './adapter.ts';
+import type { Adapter } from '../workloads/adapter/adapter-types.ts';
+import { OF_DATA } from '../workloads/adapter/index.ts';
+import { NODES_MAX } from '../faults/schema.ts';
+import { CLAIMS, Claims, Except, VariableValues } from './claims.ts';
+import { Duration, Name, parseText, readText } from '../core/util/files.ts';
+import { Probe, templatesOf } from './probe.ts';
+import type { Project } from './project.ts';
+import { fill, problemsOf } from './template.ts';
+import type { Variables } from './template.ts';
+
+const File = z.string().min(1).max(1_000);
+
+const NO_PORT = 'must be a port from 1 to 65535, like 8080 or 7946/udp';
+const Port = z
+  .union([z.int(), z.templateLiteral([z.int(), '/udp'])], NO_PORT)
+  .refine((port) => /^[1-9]/.test(String(port)) && numberOf(port) <= 65_535, NO_PORT);
+
+const Service = z.strictObject({
+  replicas: z.int().min(1).max(NODES_MAX).default(1),
+  ports: z.record(Name, Port).default({}).describe('all ports, by role; a bare number is TCP'),
+  ready: Probe.optional().describe('default: its ports are open, and its health check passes'),
+  disk: z
+    .string()
+    .regex(/^(\/[\w.-]{1,100}){1,20}$/, 'must be an absolute path, like /data')
+    .optional()
+    .describe('the directory with its data, for power-loss and disk-full'),
+  'may-restart': z
+    .boolean()
+    .optional()
+    .describe('it may end by itself, if its restart policy brings it back'),
+});
+export type Service = z.infer<typeof Service>;
+
+const Entry = z.strictObject({
+  experiment: File,
+  name: Name.optional(),
+  nodes: z.int().min(1).max(NODES_MAX).optional().describe('replicas of the services that clients use'),
+  claims: Claims,
+  except: Except,
+  variables: VariableValues,
+  breaks: z
+    .array(z.enum(Object.keys(CLAIMS)))
+    .default([])
+    .describe('claims that are known to break here'),
+});
+export type Entry = z.infer<typeof Entry>;
+
+const Fields = z.strictObject({
+  name: Name,
+  compose: z.array(File).min(1).max(10),
+  profiles: z.array(z.string().min(1).max(100)).max(50).default([]).describe("as compose's --profile"),
+  'env-files': z.array(File).max(10).default([]).describe("as compose's --env-file"),
+  'start-limit': Duration.optional().describe('how long the nodes may take to get ready'),
+  env: z.record(z.string().regex(/^\w{1,100}$/), z.string().max(2_000)).default({}),
+  'copy-limit-mib': z.int().min(1).default(2_048).describe('how much the lab may copy from host mounts'),
+  variables: VariableValues,
+  services: z.record(z.string().regex(/^[a-zA-Z0-9][\w.-]{0,62}$/), Service),
+  clients: z.strictObject({
+    port: Name.describe('the role of the port that clients use'),
+    every: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
+    timeout: Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(1_000),
+  }),
+  leader: Probe.optional().describe('succeeds only on the leader'),
+  setup: z.array(Probe).max(20).default([]).describe('each is repeated until it is ok on one node'),
+  steady: Probe.optional().describe('what clients ask of a target without an adapter'),
+  adapter: Operations.optional(),
+  'adapter-module': File.optional(),
+  claims: Claims,
+  gate: z.array(Entry).max(100).default([]),
+});
+type Fields = z.infer<typeof Fields>;
+
+export const TargetFile = Fields.superRefine(
+  (target, context) => {
+    for (const [place, message] of contradictionsOf(target))
+      context.addIssue({ code: 'custom', path: [...place], message });
+  },
+  { when: ({ issues }) => issues.length === 0 },
+);
+
+/** A target file as it was read. */
+export interface Description extends Omit<Fields, 'adapter' | 'adapter-module'> {
+  /** the probes that `adapter` is made of, unless it is a module */
+  readonly operations?: Operations | undefined;
+  /** absolute, like the files in `compose` */
+  readonly file: string;
+  readonly adapter: Adapter | null;
+  /** the compose project, once it has been read */
+  readonly project?: Project | undefined;
+  /** Containers that run already take the place of the compose project. Their ids, by service. */
+  readonly containers?: Readonly<Record<string, readonly string[]>>;
+}
+
+/** Reads the file, and its adapter module. @throws BadFileError */
+export async function readDescription(given: string, source = readText(given)): Promise<Description> {
+  const { adapter, 'adapter-module': module, gate, ...fields } = parseText(source, TargetFile, given);
+  const beside = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(given), name);
+  const probed = adapter === undefined ? null : adapterOf(adapter);
+  return {
+    ...fields,
+    file: path.resolve(given),
+    compose: fields.compose.map((name) => path.resolve(beside(name))),
+    'env-files': fields['env-files'].map((name) => path.resolve(beside(name))),
+    adapter: module === undefined ? probed : await importAdapter(path.resolve(beside(module))),
+    operations: adapter,
+    gate: gate.map((entry) => ({ ...entry, experiment: beside(entry.experiment) })),
+  };
+}
+
+/** The target, with this many replicas of each service that clients use. */
+export function scaled(target: Description, replicas: number | null): Description {
+  const services = Object.entries(target.services).map(
+    ([name, service]) =>
+      [
+        name,
+        replicas !== null && servesClients(service, target) ? { ...service, replicas } : service,
+      ] as const,
+  );
+  return { ...target, services: Object.fromEntries(services) };
+}
+
+/** The environment variables for the compose files. */
+export function environmentOf(target: Description, variables: Variables): Variables {
+  const { services, env } = target;
+  const serving = Object.values(services).find((service) => servesClients(service, target));
+  return {
+    ...(serving !== undefined && { LAB_REPLICAS: String(serving.replicas) }),
+    ...Object.fromEntries(Object.entries(env).map(([name, text]) => [name, fill(text, variables)])),
+  };
+}
+
+export function servesClients({ ports }: Service, { clients }: Pick<Fields, 'clients'>): boolean {
+  return Object.hasOwn(ports, clients.port);
+}
+
+/** `db` for a single container; `web-1`, `web-2` for replicas. */
+export function nodeNameOf(name: string, { replicas }: Service, number: number): string {
+  return replicas === 1 ? name : `${name}-${number}`;
+}
+
+type Problem = readonly [place: readonly (string | number)[], message: string];
+
+function* contradictionsOf(target: Fields): Generator<Problem> {
+  const { services, clients, adapter, leader, steady, setup, claims, gate } = target;
+  const serving = Object.values(services).filter((service) => servesClients(service, target));
+  if (serving.length === 0) yield [['clients', 'port'], `no service has a port ${clients.port}`];
+  if (Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0) > NODES_MAX)
+    yield [['services'], `more than ${NODES_MAX} containers`];
+  const ways = [adapter, target['adapter-module'], steady].filter((way) => way !== undefined);
+  if (ways.length === 0 || (ways.length > 1 && steady === undefined))
+    yield [[], 'needs exactly one of adapter, adapter-module and steady'];
+  if (steady !== undefined && ways.length > 1)
+    yield [['steady'], 'remove this: the adapter says what clients do'];
+  else if (steady !== undefined) {
+    yield* dataClaimsOf(claims, ['claims']);
+    for (const [i, entry] of gate.entries()) yield* dataClaimsOf(entry.claims, ['gate', i, 'claims']);
+  }
+  const always = ['secret', ...Object.keys(target.variables)];
+  for (const [name, text] of Object.entries(target.env))
+    for (const problem of problemsOf(text, always)) yield [['env', name], problem];
+  for (const [i, entry] of gate.entries()) yield* strangeVariablesOf(entry, target, ['gate', i]);
+  function* of(place: Problem[0], probe: Probe | undefined, more: readonly string[] = [], at = serving) {
+    if (probe === undefined) return;
+    const role = probe.port ?? clients.port;
+    if (probe.command === undefined && at.some(({ ports }) => !Object.hasOwn(ports, role)))
+      yield [place, `there is no port ${role} here`] as const;
+    const needsTcp = probe.command === undefined && (probe.connect === undefined || Boolean(probe.tls));
+    if (needsTcp && at.some(({ ports }) => !isTcp(ports[role] ?? 0)))
+      yield [
+        place,
+        `the port ${role} is UDP; use a command or connect, or name a TCP port in \`port\``,
+      ] as const;
+    for (const text of templatesOf(probe))
+      for (const problem of problemsOf(text, [...more, 'node', 'body', ...always]))
+        yield [place, problem] as const;
+  }
+  for (const [name, service] of Object.entries(services))
+    yield* of(['services', name, 'ready'], service.ready, [], [service]);
+  yield* of(['leader'], leader);
+  yield* of(['steady'], steady);
+  for (const [i, probe] of setup.entries()) yield* of(['setup', i], probe);
+  yield* of(['adapter', 'read'], adapter?.read, ['key', 'id']);
+  yield* of(['adapter', 'write'], adapter?.write, ['key', 'value', 'id']);
+  yield* of(['adapter', 'cas'], adapter?.cas, ['key', 'from', 'value', 'id']);
+  yield* of(['adapter', 'list'], adapter?.list, ['id']);
+  yield* of(['adapter', 'transfer'], adapter?.transfer, ['from', 'to', 'id']);
+  yield* of(['adapter', 'balances'], adapter?.balances, ['id']);
+}
+
+function* dataClaimsOf(claims: Fields['claims'], place: Problem[0]): Generator<Problem> {
+  for (const { name } of OF_DATA) if (claims[name] === true) yield [[...place, name], 'needs an adapter'];
+}
+
+function* strangeVariablesOf(
+  { variables }: Entry,
+  target: Pick<Fields, 'name' | 'variables'>,
+  place: Problem[0],
+): Generator<Problem> {
+  for (const name of Object.keys(variables))
+    if (!Object.hasOwn(target.variables, name))
+      yield [[...place, 'variables', name], `${target.name} has no such variable`];
+}

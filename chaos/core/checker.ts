@@ -1,0 +1,118 @@
+/**
+ * A checker judges one claim from a history alone. It reads line by line, so it can follow a running lab or read a file
+ * of any size. Its verdict is `unknown` when it has seen too little: a run without writes has lost nothing and proves
+ * nothing.
+ */
+import type { HistoryLine } from './history/line.ts';
+import type { PromiseId } from './util/promises.ts';
+
+export interface Checker {
+  /** kebab-case, for files and tables */
+  readonly name: string;
+  readonly claim: string;
+  /** the promises that a pass supports, and a failure breaks */
+  readonly promises?: readonly PromiseId[];
+  /** it judges what simulated nodes do not have, and gives no result there */
+  readonly needsRealNodes?: boolean;
+  begin(nodes: readonly string[], share: Share): Checking;
+}
+
+/** Returns the one object of this class that all checkers of a run use. It gets every line before they do. */
+type Share = <T extends Pick<Checking, 'take'>>(kind: new (nodes: readonly string[]) => T) => T;
+
+export interface Checking {
+  take(line: HistoryLine): void;
+  /** Called once, after the last line. */
+  verdict(): Finding;
+}
+
+export interface Finding {
+  readonly verdict: 'pass' | 'fail' | 'unknown';
+  /** what the checker saw, in one line */
+  readonly detail: string;
+  /** the first few */
+  readonly violations: readonly Violation[];
+  /** counts and times by name; the name ends in the unit */
+  readonly numbers?: Readonly<Record<string, number>>;
+  /** replaces the checker's promises, if this run has tested fewer or more */
+  readonly promises?: readonly PromiseId[];
+}
+
+/** Something that contradicts the claim, with the time and the node to look at. */
+export interface Violation {
+  readonly what: string;
+  /** on the history's clock; null: no particular time */
+  readonly at: number | null;
+  readonly node: string | null;
+}
+
+export interface CheckResult extends Finding {
+  readonly checker: string;
+  readonly claim: string;
+}
+
+const VIOLATIONS_SHOWN = 10;
+
+export function judged(
+  violations: readonly Violation[],
+  detail: string,
+  numbers: Readonly<Record<string, number>> = {},
+): Finding {
+  return {
+    verdict: violations.length === 0 ? 'pass' : 'fail',
+    detail: violations.length === 0 ? detail : `violations: ${violations.length}; ${detail}`,
+    violations: violations.slice(0, VIOLATIONS_SHOWN),
+    numbers,
+  };
+}
+
+export function unknown(reason: string): Finding {
+  return { verdict: 'unknown', detail: reason, violations: [] };
+}
+
+/** Whether something has happened, and what to say if it has not. */
+export type Condition = readonly [hasHappened: boolean, missing: string];
+
+/**
+ * States what must have happened at least once for a pass to mean anything. A failure stands in any case.
+ *
+ * @see https://antithesis.com/docs/best_practices/sometimes_assertions/
+ */
+export function sometimes(finding: Finding, ...conditions: readonly Condition[]): Finding {
+  const missing = conditions.flatMap(([hasHappened, what]) => (hasHappened ? [] : [what]));
+  if (finding.verdict !== 'pass' || missing.length === 0) return finding;
+  return { ...finding, verdict: 'unknown', detail: `too little was tested: ${missing.join('; ')}` };
+}
+
+/** Gives every line to several checkers, and collects their findings. */
+export class CheckerSet {
+  readonly #checkings: readonly { readonly checker: Checker; readonly checking: Checking }[];
+  readonly #shared = new Map<unknown, Pick<Checking, 'take'>>();
+  #isSimulated = false;
+
+  constructor(checkers: readonly Checker[], nodes: readonly string[]) {
+    const share: Share = (kind) => {
+      if (!this.#shared.has(kind)) this.#shared.set(kind, new kind(nodes));
+      return this.#shared.get(kind) as InstanceType<typeof kind>;
+    };
+    this.#checkings = checkers.map((checker) => ({ checker, checking: checker.begin(nodes, share) }));
+  }
+
+  take(line: HistoryLine): void {
+    if (line.type === 'run') this.#isSimulated = line.backend === 'simulated';
+    for (const shared of this.#shared.values()) shared.take(line);
+    for (const { checking } of this.#checkings) checking.take(line);
+  }
+
+  verdicts(): readonly CheckResult[] {
+    const able = this.#checkings.filter(
+      ({ checker }) => !this.#isSimulated || checker.needsRealNodes !== true,
+    );
+    return able.map(({ checker: { name, claim, promises }, checking }) => ({
+      checker: name,
+      claim,
+      ...(promises !== undefined && { promises }),
+      ...checking.verdict(),
+    }));
+  }
+}

@@ -1,0 +1,34 @@
+import type { HistoryLine } from './history/line.ts';
+import { limits } from './limits.ts';
+import { judge } from '../../test/support/lab/judge.ts';
+
+const STEADY: HistoryLine = { type: 'mark', at: 1_000, mark: 'steady', node: '' };
+const LIMIT: HistoryLine = {
+  type: 'limit',
+  at: 16_000,
+  what: 'equal roots',
+  limitMs: 15_000,
+  seen: 'two roots',
+};
+
+describe('hard limits', () => {
+  it('hold where nobody waited in vain', () => {
+    expect(judge(limits, [STEADY]).verdict).toBe('pass');
+  });
+
+  it('fail with what was waited for, when it was given up, and what was seen instead', () => {
+    const { verdict, violations } = judge(limits, [STEADY, LIMIT]);
+    expect(verdict).toBe('fail');
+    expect(violations).toEqual([
+      { text: 'timed out after 15 s waiting for equal roots; two roots', at: 16_000, node: null },
+    ]);
+  });
+
+  it('fail before the steady state, too', () => {
+    expect(judge(limits, [LIMIT]).verdict).toBe('fail');
+  });
+
+  it('are unknown where nothing began', () => {
+    expect(judge(limits, []).verdict).toBe('unknown');
+  });
+});

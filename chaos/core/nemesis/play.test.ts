@@ -1,0 +1,176 @@
+import { CheckerSet } from '../checker.ts';
+import { limits } from '../limits.ts';
+import { honestRoot } from '../../lattice/checkers/honest-root.ts';
+import { startSimulatedCluster } from '../../backends/simulated/cluster.ts';
+import { NodeStartError } from '../cluster.ts';
+import { breakable } from '../../faults/cluster.ts';
+import type { LabCluster } from '../../faults/cluster.ts';
+import type { Evidence, Fault } from '../fault.ts';
+import type { FaultSpec } from '../../faults/registry.ts';
+import { isolate } from '../grudges.ts';
+import { History } from '../history/history.ts';
+import type { HistoryLine } from '../history/line.ts';
+import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
+import type { Time } from '../util/time.ts';
+import { seeded } from '../util/seeded.ts';
+import { LatticeDriver } from '../../lattice/driver.ts';
+import type { Driver } from '../driver.ts';
+import { playSchedule } from './play.ts';
+import type { Step } from './schedule.ts';
+import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
+
+function kill(id: number, at: number, holdMs: number): Step {
+  return { id, at, holdMs, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } };
+}
+
+interface Played {
+  readonly lines: readonly HistoryLine[];
+  readonly proofs: readonly { readonly what: string; readonly evidence: Evidence }[];
+}
+
+async function played(
+  steps: readonly Step[],
+  faultOf: (real: Pick<LabCluster, 'fault'>, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
+  changes: Partial<Driver> = {},
+): Promise<Played> {
+  const cluster = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
+  const real = { fault: cluster.fault.bind(cluster), time: cluster.time };
+  cluster.fault = (spec) => faultOf(real, spec);
+  const { time } = cluster;
+  const history = new History(null);
+  history.goBy(time);
+  const lines: HistoryLine[] = [];
+  const proofs: Played['proofs'][number][] = [];
+  history.listen((line) => lines.push(line));
+  const lab = {
+    cluster,
+    history,
+    time,
+    random: seeded(7),
+    signal: new AbortController().signal,
+    progress: () => {},
+    measured: () => {},
+    proof: (what: string, evidence: Evidence) => proofs.push({ what, evidence }),
+  };
+  try {
+    const schedule = scheduleOf(steps);
+    await playSchedule(lab, Object.assign(new LatticeDriver(lab, cluster, schedule), changes), schedule);
+  } finally {
+    await cluster.close();
+  }
+  return { lines, proofs };
+}
+
+/** What faults did, in the order in which they did it. */
+function phases(lines: readonly HistoryLine[]): readonly string[] {
+  return lines.flatMap((line) => (line.type === 'fault' ? [`#${line.id} ${line.phase}`] : []));
+}
+
+describe('a schedule is played', () => {
+  it('step by step, each with its proof, up to a final read of every node', async () => {
+    const { lines, proofs } = await played([kill(0, 500, 1_000), kill(1, 1_500, 1_000)]);
+    expect(phases(lines)).toEqual(
+      [0, 1].flatMap((id) =>
+        ['begun', 'complete', 'lifting', 'lifted', 'gone'].map((phase) => `#${id} ${phase}`),
+      ),
+    );
+    expect(proofs.map(({ what, evidence }) => `${what}: ${evidence.ok}`)).toEqual([
+      'fault 0, killed: in effect: true',
+      'fault 0, killed: gone: true',
+      'fault 1, killed: in effect: true',
+      'fault 1, killed: gone: true',
+    ]);
+    const checking = new CheckerSet([honestRoot, limits], NODES);
+    for (const line of lines) checking.take(line);
+    expect(checking.verdicts().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
+  });
+
+  it('to its end also where a fault fails: that one is unproven, the others are not', async () => {
+    let injections = 0;
+    const failsOnce = (real: Pick<LabCluster, 'fault'>, spec: FaultSpec): Fault => {
+      const fault = asPlain(real.fault(spec));
+      return {
+        ...fault,
+        inject: async () => {
+          injections += 1;
+          if (injections > 1) return fault.inject();
+          await (real as { readonly time?: Time }).time?.wait(700);
+          throw new Error('no such rule');
+        },
+      };
+    };
+    const { lines, proofs } = await played([kill(0, 500, 1_000), kill(1, 2_500, 1_000)], failsOnce);
+    expect(phases(lines).slice(0, 4)).toEqual(['#0 begun', '#0 unproven', '#0 lifted', '#0 gone']);
+    const [begun, unproven] = lines.filter(({ type }) => type === 'fault').map(({ at }) => at);
+    expect((unproven ?? 0) - (begun ?? 0)).toBeCloseTo(700, 0);
+    expect(phases(lines)).toContain('#1 complete');
+    expect(proofs[0]).toMatchObject({
+      what: expect.stringMatching(/^fault 0, .*: in effect$/),
+      evidence: { ok: false, checks: [{ claim: 'no such rule', holds: false }] },
+    });
+    expect(lines.filter(({ type }) => type === 'final')).toHaveLength(NODES.length);
+  });
+
+  it('with steps that take no time, also two at once', async () => {
+    const forced = { at: 500, holdMs: 0, do: 'action', action: 'force', fields: { mode: 'HTTP' } } as const;
+    const { lines } = await played([
+      { ...forced, id: 0, nodes: ['node1'] },
+      { ...forced, id: 1, nodes: ['node2'] },
+    ]);
+    expect(lines.filter(({ type }) => type === 'force')).toHaveLength(4);
+  });
+
+  it('round by round, each after the recovery from the one before', async () => {
+    const { lines } = await played([kill(0, 500, 1_000), { ...kill(1, 500, 1_000), round: 2 }]);
+    const recoveredAt = lines.find((line) => line.type === 'mark' && line.mark === 'recovered')?.at ?? NaN;
+    const begunAt = lines.find((line) => line.type === 'fault' && line.id === 1)?.at;
+    expect(begunAt).toBeGreaterThanOrEqual(recoveredAt + 500);
+  });
+
+  it('on whoever leads at the moment of a step', async () => {
+    const follower: Step = { ...kill(1, 500, 1_000), round: 2, leader: 'node2' };
+    const leaders = ['node3', 'node1'];
+    const leader = async (): Promise<string> => leaders.shift() ?? '';
+    const { lines } = await played([{ ...kill(0, 500, 1_000), leader: 'node1' }, follower], undefined, {
+      leader,
+    });
+    const killed = lines.flatMap((line) =>
+      line.type === 'fault' && line.phase === 'begun' ? line.nodes : [],
+    );
+    expect(killed).toEqual(['node3', 'node2']);
+  });
+
+  it('with a fault in force until the driver and the steps within it are done', async () => {
+    const spec = { kind: 'partition', grudges: isolate(NODES, 'node1'), how: 'drop' } as const;
+    const cut: Step = { id: 0, at: 0, holdMs: 2_000, do: 'fault', spec };
+    const watch: Driver['watch'] = ({ id }) => ({ inForce: ({ hold }) => hold(id === 1 ? 10 : 1) });
+    const { lines } = await played([cut, kill(1, 500, 1_000)], undefined, { watch });
+    const order = phases(lines);
+    expect(order.indexOf('#0 lifting')).toBeGreaterThan(order.indexOf('#1 gone'));
+  });
+
+  it('until a node does not start again, which is its failure', async () => {
+    const neverStarts = (real: Pick<LabCluster, 'fault'>, spec: FaultSpec): Fault => ({
+      ...asPlain(real.fault(spec)),
+      lift: () => Promise.reject(new NodeStartError('node1', 'it ended', '')),
+    });
+    await expect(played([kill(0, 500, 1_000)], neverStarts)).rejects.toThrow(LimitExceededError);
+  });
+
+  it('not at all where the backend cannot do one of its faults', async () => {
+    const dns: Step = { id: 0, at: 0, holdMs: 1, do: 'fault', spec: { kind: 'dns', nodes: ['node1'] } };
+    await expect(played([dns])).rejects.toThrow(ScenarioUnsupportedError);
+  });
+});
+
+/** A fault whose methods can be replaced one by one. */
+function asPlain(fault: Fault): Fault {
+  return {
+    name: fault.name,
+    means: fault.means,
+    inject: () => fault.inject(),
+    evidence: () => fault.evidence(),
+    lift: () => fault.lift(),
+    heal: () => fault.heal(),
+  };
+}

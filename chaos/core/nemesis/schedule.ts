@@ -1,0 +1,81 @@
+/**
+ * What happens in a run, as plain data: which fault is injected when and for how long, and what must hold. A scenario
+ * makes one from a seed. It is stored beside the history and can be replayed and shrunk.
+ */
+import { z } from 'zod';
+import { FaultSpec } from '../../faults/registry.ts';
+import { NODES_MAX } from '../../faults/schema.ts';
+import { Claims, Exceptions } from '../history/properties.ts';
+import { Name } from '../util/files.ts';
+
+/** A day. */
+const MS_MAX = 86_400_000;
+export const STEPS_MAX = 10_000;
+
+const ms = z.number().min(0).max(MS_MAX);
+const nodes = z.array(z.string().min(1).max(100)).min(1).max(NODES_MAX).readonly();
+const fields = z.record(z.string().max(100), z.unknown()).readonly();
+
+const when = {
+  id: z.int().min(0),
+  /** Each round ends with a recovery, and `at` counts from the steady state before it. Absent: the first. */
+  round: z.int().min(1).optional(),
+  at: ms,
+  holdMs: ms,
+  /** The step is planned as if this node were the leader. At run time, it changes places with the real one. */
+  leader: z.string().max(100).optional(),
+};
+export const Step = z.discriminatedUnion('do', [
+  z.strictObject({ ...when, do: z.literal('fault'), spec: FaultSpec }).readonly(),
+  /** a step that the target's driver performs, such as a command of an operator */
+  z.strictObject({ ...when, do: z.literal('action'), action: Name, nodes, fields }).readonly(),
+]);
+export type Step = z.infer<typeof Step>;
+export type FaultStep = Extract<Step, { readonly do: 'fault' }>;
+export type ActionStep = Extract<Step, { readonly do: 'action' }>;
+
+export const Schedule = z
+  .strictObject({
+    version: z.literal(1),
+    seed: z.int().min(0).max(0xffff_ffff),
+    nodes,
+    /** the target's own fields of the scenario, such as the pace of its clients */
+    settings: fields,
+    claims: Claims,
+    exceptions: Exceptions,
+    /** by round and time */
+    steps: z.array(Step).max(STEPS_MAX).readonly(),
+  })
+  .readonly();
+export type Schedule = z.infer<typeof Schedule>;
+
+/** The steps of each round, in their order. A schedule without steps has one empty round. */
+export function roundsOf({ steps }: Pick<Schedule, 'steps'>): readonly (readonly Step[])[] {
+  const rounds = [...Map.groupBy(steps, ({ round = 1 }) => round)].toSorted(([a], [b]) => a - b);
+  return rounds.length === 0 ? [[]] : rounds.map(([, own]) => own);
+}
+
+export function endOf({ at, holdMs }: Pick<Step, 'at' | 'holdMs'>): number {
+  return at + holdMs;
+}
+
+export function specsOf({ steps }: Pick<Schedule, 'steps'>): readonly FaultSpec[] {
+  return steps.flatMap((step) => (step.do === 'fault' ? [step.spec] : []));
+}
+
+/** The step after its planned leader and the real one have changed places. */
+export function withLeader(step: Step, leader: string): Step {
+  const planned = step.leader ?? leader;
+  const swap = (node: string): string => (node === planned ? leader : node === leader ? planned : node);
+  if (step.do === 'action') return { ...step, nodes: step.nodes.map(swap) };
+  const { spec } = step;
+  const grudges = Object.entries('grudges' in spec ? spec.grudges : {}).map(
+    ([node, others]) => [swap(node), others.map(swap)] as const,
+  );
+  const swapped = {
+    ...('nodes' in spec && { nodes: spec.nodes?.map(swap) }),
+    ...('grudges' in spec && { grudges: Object.fromEntries(grudges) }),
+    ...('isolated' in spec && { isolated: spec.isolated?.map(swap) }),
+  };
+  return { ...step, spec: FaultSpec.parse({ ...spec, ...swapped }) };
+}

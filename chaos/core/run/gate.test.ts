@@ -1,0 +1,192 @@
+/** The gate and its reports, with runs that only return prepared results. */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { newDirectory } from '../../../test/support/directory.ts';
+import { sampleResults } from '../../../test/support/lab/sample-results.ts';
+import { RECOVERY } from '../history/measures.ts';
+import { TRANSLATIONS } from '../../lattice/portuguese.ts';
+import type { Results } from './results.ts';
+import { runGate } from './gate.ts';
+import type { GateOptions } from './gate.ts';
+
+const { jest } = import.meta;
+type Check = Results['checks'][number];
+
+const check = (checker: string, verdict: Check['verdict'], ...promises: ('P1' | 'P2')[]): Check => ({
+  checker,
+  claim: checker,
+  verdict,
+  detail: '',
+  violations: [],
+  promises,
+});
+const missing = 'the cut: no evidence';
+const UNPROVEN = { reasons: [missing], unproven: missing };
+const PASS = { verdict: 'pass', reasons: [], checks: [check('x', 'pass', 'P1')] } as const;
+const FAIL = { verdict: 'fail', checks: [check('x', 'fail', 'P1')] } as const;
+const OPEN = { ...PASS, ...UNPROVEN, verdict: 'inconclusive' } as const;
+const SKIP = {
+  verdict: 'unsupported',
+  checks: [],
+  reasons: ['no disk'],
+  troubles: ['unsupported: no disk'],
+} as const;
+
+afterEach(() => jest.restoreAllMocks());
+
+it.each([
+  ['a pass', 1, 'PASS', [PASS]],
+  ['a failure', 1, 'FAIL', [FAIL, PASS]],
+  ['an error', 1, 'ERROR', [{ verdict: 'error' }, PASS]],
+  ['an inconclusive run and a pass', 2, 'PASS (repeated once: a)', [OPEN, PASS]],
+  ['an inconclusive run and a failure', 2, 'FAIL (repeated once: a)', [OPEN, FAIL, PASS]],
+  ['two inconclusive runs', 2, 'INCONCLUSIVE (repeated once: a)', [OPEN, OPEN, PASS]],
+] as const)('after %s, it has made %i attempts and says %s', async (_name, attempts, line, a) => {
+  const { results, text, junit } = await gateOf({ a });
+  expect(results.runs).toHaveLength(attempts);
+  expect(text).toContain(`verdict: ${line}\n`);
+  expect(junit.match(/<testsuite /g)).toHaveLength(attempts);
+  expect(isGreen(junit)).toBe(results.verdict === 'pass');
+});
+
+it.each([
+  ['', [], 'PASS (partial: skipped b)'],
+  ['true', ['b'], 'PASS (partial: skipped b)'],
+  ['true', ['a'], 'INCONCLUSIVE (partial: skipped b; in CI, a skip needs --allow-skip NAME: b)'],
+])('with CI=%j and the allowed skips %j, a skipped scenario gives %s', async (CI, allowSkip, line) => {
+  const { results, text, junit } = await gateOf({ a: [PASS], b: [SKIP] }, { allowSkip, CI });
+  expect(text).toContain(`verdict: ${line}\n`);
+  expect(isGreen(junit)).toBe(results.verdict === 'pass');
+});
+
+it.each([
+  ['pass', 'it breaks', FAIL],
+  ['fail', 'it holds', PASS],
+  ['fail', 'it is not checked', { ...PASS, checks: [check('y', 'pass')] }],
+  ['fail', 'something else breaks too', { ...FAIL, checks: [...FAIL.checks, check('y', 'fail')] }],
+  ['inconclusive', 'it breaks, but a fault is not proven', { ...FAIL, ...UNPROVEN }],
+  [
+    'inconclusive',
+    'it breaks, but another check is open',
+    { ...FAIL, checks: [...FAIL.checks, check('y', 'unknown')] },
+  ],
+])('a property that is known to break gives %s if %s', async (verdict, _name, run) => {
+  const { results, junit } = await gateOf({ a: [run, run] }, { breaks: ['x'] });
+  expect(results.verdict).toBe(verdict);
+  expect(isGreen(junit)).toBe(verdict === 'pass');
+});
+
+it('stops at the first failure with --fail-fast, and names what it has not run', async () => {
+  const { results, text } = await gateOf({ a: [SKIP], b: [FAIL], c: [PASS] }, { failFast: true });
+  expect(results).toMatchObject({ verdict: 'fail', notRun: ['c'] });
+  expect(text).toMatch(/^not run +c$/m);
+});
+
+it('shows what the checkers concluded about each promise, what is not covered, and the exceptions', async () => {
+  const exceptions = [{ checker: 'z', reason: 'a wiped node forgets' }];
+  const { text } = await gateOf({
+    a: [{ ...FAIL, exceptions, checks: [check('x', 'pass', 'P1'), check('y', 'fail', 'P1')] }],
+    b: [{ ...OPEN, checks: [check('x', 'pass', 'P1', 'P2')] }, PASS],
+    c: [SKIP],
+  });
+  expect(text.replaceAll(/ +/g, ' ')).toContain(
+    [
+      'scenario verdict P1 P2 took',
+      'a FAIL ✕ · 15 s',
+      'b, first attempt inconclusive ? ? 15 s',
+      'b pass ✓ · 15 s',
+      'c skipped · · 15 s',
+      '',
+      'Not covered',
+      'what why',
+      'P2 the nodes converge: no scenario has decided this',
+      'P1 no scenario kills all nodes at the moment when a writer loses its disk',
+      'c no disk',
+      '',
+      'Exceptions',
+      'scenario checker why',
+      'a z a wiped node forgets',
+    ].join('\n'),
+  );
+  expect(text).toMatch(/^P2P dropped → sync_mode HTTP +989 ms +989 ms +1500 ms +3\/3$/m);
+});
+
+it('shows the slowest recovery, even if its scenario sets no budget', async () => {
+  const recovery = (ms: number, budgetMs: number | null): Partial<Results> => ({
+    ...PASS,
+    measurements: [{ what: RECOVERY, from: 0, ms, budgetMs, round: 0 }],
+  });
+  const { text } = await gateOf({ a: [recovery(8_000, 2_000)], b: [recovery(27_000, null)] });
+  expect(text).toMatch(/^healed .* 8000 ms +2000 ms +0\/1\nhealed .* 27000 ms +no budget$/m);
+});
+
+it.each([
+  [{ backend: 'processes' }, true],
+  [{ backend: 'simulated' }, false],
+  [{ target: 'shop' }, false],
+] as const)('with %j, it says that a missed budget may pass: %s', async (options, isSaid) => {
+  const { text } = await gateOf({ a: [PASS] }, options);
+  expect(
+    text.includes(
+      'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
+    ),
+  ).toBe(isSaid);
+});
+
+it('links its page to the runs, and lets no text become markup', async () => {
+  const reasons = ['a | b\n| <img src=x> [link](javascript:x)'];
+  const { page, summary } = await gateOf({ '<b>': [{ ...FAIL, reasons }] });
+  expect(page).toContain('href="%3Cb%3E/report.html"');
+  expect(page).toContain('escritas confirmadas sobrevivem');
+  expect(page + summary).not.toMatch(/<b>|<img/);
+  expect(summary).not.toContain('[link]');
+  expect(
+    summary
+      .split('\n')
+      .find((line) => line.includes('javascript'))
+      ?.split('|'),
+  ).toHaveLength(4);
+});
+
+/** @param scenarios by name: the results of its attempts */
+async function gateOf(
+  scenarios: Readonly<Record<string, readonly Partial<Results>[]>>,
+  { CI = '', breaks = [], ...options }: Partial<GateOptions & { CI: string; breaks: string[] }> = {},
+) {
+  const resultsIn = newDirectory();
+  const GITHUB_STEP_SUMMARY = path.join(resultsIn, 'summary.txt');
+  jest.replaceProperty(process, 'env', { ...process.env, CI, GITHUB_STEP_SUMMARY });
+  const write = jest.spyOn(process.stdout, 'write').mockReturnValue(true);
+  const entries = Object.entries(scenarios).map(([name, [...attempts]]) => ({
+    name,
+    breaks,
+    run: async () => ({
+      results: { ...sampleResults(), scenario: name, ...attempts.shift() },
+      proofs: [],
+      directory: name,
+    }),
+  }));
+  const { signal } = new AbortController();
+  const about = { backend: 'processes', seed: 7, properties: ['P1', 'P2'] } as const;
+  const { results, directory } = await runGate({
+    ...about,
+    translations: TRANSLATIONS,
+    entries,
+    resultsIn,
+    signal,
+    ...options,
+  });
+  const read = (file: string): string => readFileSync(path.resolve(directory, file), 'utf8');
+  const text = write.mock.calls.map(([written]) => String(written)).join('');
+  return {
+    results,
+    text,
+    junit: read('junit.xml'),
+    page: read('report.html'),
+    summary: read(GITHUB_STEP_SUMMARY),
+  };
+}
+
+function isGreen(junit: string): boolean {
+  return /<testsuites [^>]* failures="0" errors="0"/.test(junit);
+}

@@ -1,0 +1,45 @@
+/** Everything in results.json that follows from the history alone. A run and `verify` compute it in the same way. */
+import { CheckerSet } from '../checker.ts';
+import type { Checker, CheckResult } from '../checker.ts';
+import { limits } from '../limits.ts';
+import { staysUp } from '../stays-up.ts';
+import type { HistoryLine } from '../history/line.ts';
+import type { Properties } from '../history/properties.ts';
+import { Tally } from '../history/tally.ts';
+import type { Measurement } from '../lab.ts';
+import type { Dialect } from '../scenario/scenario.ts';
+
+/** The checkers of a run. No exception can switch off the last two. */
+export function checkersOf(
+  dialect: Pick<Dialect, 'checkersOf'>,
+  { claims, exceptions }: Properties,
+): readonly Checker[] {
+  return [
+    ...dialect.checkersOf(claims).filter(({ name }) => !Object.hasOwn(exceptions, name)),
+    limits,
+    staysUp,
+  ];
+}
+
+export class Judgement {
+  readonly tally = new Tally();
+  readonly measurements: Measurement[] = [];
+  readonly #checking: CheckerSet;
+
+  constructor(checkers: readonly Checker[], nodes: readonly string[]) {
+    this.#checking = new CheckerSet(checkers, nodes);
+  }
+
+  take(line: HistoryLine): void {
+    this.tally.take(line);
+    this.#checking.take(line);
+    if (line.type !== 'measured') return;
+    const { what, from, ms, budgetMs, round } = line;
+    this.measurements.push({ what, from, ms: ms ?? Infinity, budgetMs, round });
+  }
+
+  /** Called once. @param isWhole false: the run ended early, so only failures count */
+  checks(isWhole: boolean): readonly CheckResult[] {
+    return this.#checking.verdicts().filter((check) => isWhole || check.verdict === 'fail');
+  }
+}

@@ -1,0 +1,204 @@
+/**
+ * The schemas of results.json, evidence.json and schedule.json, used to write and to read them. A file of another
+ * `VERSION` is refused.
+ */
+import { z } from 'zod';
+import { NODES_MAX } from '../../faults/schema.ts';
+import { Name } from '../util/files.ts';
+import { PromiseId } from '../util/promises.ts';
+import { Verdict } from '../verdict.ts';
+import { Schedule } from '../nemesis/schedule.ts';
+
+export const VERSION = 1;
+
+const Text = z.string().max(20_000);
+const Texts = z.array(Text).max(10_000).readonly();
+const Count = z.number().int().nonnegative();
+const Milliseconds = z.number().nonnegative();
+
+const Backend = z.enum(['containers', 'processes', 'simulated']);
+
+const Measurement = z.strictObject({
+  what: Text,
+  /** its beginning, on the history's clock */
+  from: z.number(),
+  /** null: never */
+  ms: Milliseconds.nullable(),
+  budgetMs: Milliseconds.nullable(),
+  round: Count,
+});
+
+const CheckResult = z.strictObject({
+  checker: z.string().max(100),
+  claim: Text,
+  verdict: z.enum(['pass', 'fail', 'unknown']),
+  detail: Text,
+  /** on the history's clock, and where */
+  violations: z
+    .array(z.strictObject({ what: Text, at: z.number().nullable(), node: z.string().max(100).nullable() }))
+    .max(10_000)
+    .readonly(),
+  /** by name; the name ends in the unit */
+  numbers: z.record(z.string().max(100), z.number()).optional(),
+  promises: z.array(PromiseId).max(100).readonly().optional(),
+});
+
+/** A checker that a scenario switches off, and why. */
+const Exception = z.strictObject({ checker: z.string().max(100), reason: Text });
+
+const Proof = z.strictObject({
+  what: Text,
+  /** on the history's clock */
+  at: z.number(),
+  /** A fault may add more. */
+  evidence: z.object({
+    ok: z.boolean(),
+    checks: z
+      .array(z.object({ claim: Text, holds: z.boolean() }))
+      .max(100_000)
+      .readonly(),
+    dropped: Count,
+    droppedBytes: Count,
+  }),
+});
+export type Proof = z.infer<typeof Proof>;
+
+const Environment = z.strictObject({
+  /** null where there is no git checkout */
+  commit: z.string().max(64).nullable(),
+  /** the checkout differs from its commit */
+  dirty: z.boolean(),
+  node: z.string().max(64),
+  platform: z.string().max(200),
+  kernel: z.string().max(200),
+  cpu: z.string().max(200),
+  cores: Count,
+  memoryBytes: Count,
+  /** the Docker engine, where it was used */
+  engine: z.string().max(200).nullable(),
+  images: z
+    .array(
+      z.strictObject({ name: z.string().max(300), id: z.string().max(100), source: z.string().max(100) }),
+    )
+    .max(20)
+    .readonly(),
+});
+export type Environment = z.infer<typeof Environment>;
+
+export const Results = z.strictObject({
+  version: z.literal(VERSION),
+  runId: z.string().max(100),
+  scenario: z.string().max(100),
+  /** the name of the target that was broken; missing for a scenario */
+  target: z.string().max(100).optional(),
+  says: Text,
+  backend: Backend,
+  nodes: z.array(z.string().max(100)).max(10_000).readonly(),
+  rounds: Count,
+  seed: Count,
+  /** ISO 8601 */
+  startedAt: z.string().max(40),
+  tookMs: Milliseconds,
+  verdict: Verdict,
+  /** why it is not a pass, one line each */
+  reasons: Texts,
+  /** why a fault of this run is not proven; null: all are */
+  unproven: Text.nullable(),
+  writes: z.strictObject({ ok: Count, fail: Count, info: Count }),
+  measurements: z.array(Measurement).max(100_000).readonly(),
+  checks: z.array(CheckResult).max(1_000).readonly(),
+  exceptions: z.array(Exception).max(1_000).readonly().optional(),
+  /** `harness: …`, `unsupported: …` or `inconclusive: …` */
+  troubles: Texts,
+  interrupted: z.boolean(),
+  cleanUp: z.strictObject({ leftovers: Texts, removed: Count }),
+  environment: Environment,
+});
+export type Results = z.infer<typeof Results>;
+
+/** Whether it is the run of an experiment, and not of a scenario. */
+export function isOfTarget({ target }: Pick<Results, 'target'>): boolean {
+  return target !== undefined;
+}
+
+export const EvidenceFile = z.strictObject({
+  version: z.literal(VERSION),
+  proofs: z.array(Proof).max(100_000).readonly(),
+});
+export type EvidenceFile = z.infer<typeof EvidenceFile>;
+
+/**
+ * schedule.json: the options of a run and its complete schedule, written before anything happens. `chaos replay` plays
+ * it again.
+ */
+export const Order = z.strictObject({
+  version: z.literal(VERSION),
+  scenario: Name,
+  says: Text,
+  backend: Backend,
+  /** how many serve clients; null: the target's default */
+  nodes: z.int().min(1).max(NODES_MAX).nullable(),
+  rounds: Count,
+  durationMs: Milliseconds.nullable(),
+  strictTiming: z.boolean().default(false),
+  seed: Count,
+  schedule: Schedule,
+});
+export type Order = z.infer<typeof Order>;
+
+export const GATE_VERSION = 1;
+
+/** The checkers that are known to fail in a scenario. It passes the gate if exactly these failed. */
+const Known = z.strictObject({ breaks: z.array(z.string().max(100)).max(100).readonly(), verdict: Verdict });
+export type Known = z.infer<typeof Known>;
+
+/** results.json of a gate; its runs are in directories beside it. */
+export const GateResults = z.strictObject({
+  version: z.literal(GATE_VERSION),
+  gateId: z.string().max(100),
+  /** the name of the target; missing for the gate of our scenarios */
+  target: z.string().max(100).optional(),
+  backend: Backend,
+  nodes: Count,
+  seed: Count,
+  startedAt: z.string().max(40),
+  tookMs: Milliseconds,
+  verdict: Verdict,
+  runs: z
+    .array(
+      z.strictObject({
+        scenario: z.string().max(100),
+        directory: z.string().max(200),
+        verdict: Verdict,
+        reasons: Texts,
+        tookMs: Milliseconds,
+        acknowledged: Count,
+        known: Known.optional(),
+        /** it was inconclusive, and the next run counts instead */
+        isRepeated: z.literal(true).optional(),
+      }),
+    )
+    .max(1_000)
+    .readonly(),
+  /** unsupported scenarios that do not keep the gate from passing */
+  allowedSkips: Texts,
+  /** scenarios that were left out, by --quick or because the gate stopped early */
+  notRun: Texts,
+  environment: Environment,
+});
+export type GateResults = z.infer<typeof GateResults>;
+
+/** The part of a run's results that the gate's results repeat. */
+export function toldByGate(
+  { scenario, verdict, reasons, tookMs, writes }: Results,
+  directory: string,
+): GateResults['runs'][number] {
+  return { scenario, directory, verdict, reasons, tookMs, acknowledged: writes.ok };
+}
+
+/** What a run left: its results, the evidence of its faults, and where its files are. */
+export interface Run {
+  readonly results: Results;
+  readonly proofs: readonly Proof[];
+  readonly directory: string;
+}

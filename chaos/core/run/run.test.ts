@@ -1,0 +1,67 @@
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { newDirectory } from '../../../test/support/directory.ts';
+import { judged } from '../checker.ts';
+import type { Checker } from '../checker.ts';
+import { FaultError } from '../fault.ts';
+import { SCENARIOS } from '../../lattice/scenarios/index.ts';
+import { LATTICE } from '../../lattice/target.ts';
+import { judgeAgain } from '../../pack/judge-again.ts';
+import { recordedIn } from './replay.ts';
+import { run } from './run.ts';
+import type { RunOptions } from './run.ts';
+import type { Target } from '../target.ts';
+
+function played(name: string, more: Partial<RunOptions> = {}) {
+  const scenario = SCENARIOS.get(name);
+  if (scenario === undefined) throw new Error(`there is no ${name}`);
+  const place = {
+    resultsIn: newDirectory(),
+    signal: new AbortController().signal,
+    progress: () => undefined,
+  };
+  const order = { backend: 'simulated', nodes: 3, rounds: 1, durationMs: null, seed: 1 } as const;
+  return run({ target: LATTICE, scenario, ...order, ...place, ...more });
+}
+
+describe('a run that the lab cannot finish', () => {
+  const open: Target['open'] = async (options) => {
+    const opened = await LATTICE.open(options);
+    const recover = (): Promise<void> => Promise.reject(new FaultError('the lab is in trouble'));
+    return { ...opened, driver: (...all) => Object.assign(opened.driver(...all), { recover }) };
+  };
+  const broken: Checker = {
+    name: 'broken',
+    claim: 'it holds',
+    begin: () => ({ take: () => undefined, verdict: () => judged([{ what: 'no', at: 1, node: null }], '') }),
+  };
+
+  it('fails if any checker has seen a violation', async () => {
+    const { results } = await played('p2p-cut', { target: { ...LATTICE, open, checkersOf: () => [broken] } });
+    expect(results.verdict).toBe('fail');
+  });
+
+  it('does not accuse sound nodes', async () => {
+    const { results } = await played('p2p-cut', { target: { ...LATTICE, open } });
+    expect(results).toMatchObject({ verdict: 'inconclusive', checks: [] });
+  });
+
+  it('is unsupported if the backend lacks one of its faults', async () => {
+    expect((await played('disk-full')).results).toMatchObject({ verdict: 'unsupported', checks: [] });
+  });
+});
+
+it('a replay keeps strict timing, and with milder steps cannot pass for the shipped scenario', async () => {
+  const { directory } = await played('p2p-cut', { strictTiming: true });
+  expect((await judgeAgain(directory)).differences).toEqual([]);
+  const file = path.join(directory, 'schedule.json');
+  const honest = readFileSync(file, 'utf8');
+  writeFileSync(file, honest.replace('"how": "drop"', '"how": "reset"'));
+  expect(recordedIn(directory).strictTiming).toBe(true);
+
+  const replay = await played('p2p-cut', recordedIn(directory));
+  expect(replay.results.verdict).toBe('pass');
+  expect((await judgeAgain(replay.directory)).differences[0]).toContain('its schedule is not');
+  writeFileSync(path.join(replay.directory, 'schedule.json'), honest);
+  expect((await judgeAgain(replay.directory)).differences).toEqual([expect.stringContaining('lacks faults')]);
+}, 120_000);

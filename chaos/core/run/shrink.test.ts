@@ -1,0 +1,56 @@
+import type { Checker } from '../checker.ts';
+import { judged } from '../checker.ts';
+import { isolate } from '../grudges.ts';
+import { LATTICE } from '../../lattice/target.ts';
+import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
+import { shrinkRun } from './shrink.ts';
+import { newDirectory } from '../../../test/support/directory.ts';
+
+const HOLD_MS = 2_000;
+
+/** Fails whenever node2 is struck by SIGKILL: what a run is to be shrunk to. */
+const neverKilled: Checker = {
+  name: 'never-killed',
+  claim: 'node2 is never killed',
+  begin: () => {
+    let killed = 0;
+    return {
+      take: (line) => {
+        if (line.type === 'fault' && line.phase === 'begun' && line.nodes.includes('node2')) killed += 1;
+      },
+      verdict: () =>
+        judged(
+          Array.from({ length: killed }, () => ({ what: 'killed', at: null, node: 'node2' })),
+          '',
+        ),
+    };
+  },
+};
+
+const place = newDirectory();
+
+it('a failed run becomes the one fault that fails it', async () => {
+  const cut = { kind: 'partition', grudges: isolate(NODES, 'node1'), ports: ['p2p'], how: 'drop' } as const;
+  const schedule = scheduleOf([
+    { id: 0, at: 500, holdMs: HOLD_MS, do: 'fault', spec: cut },
+    { id: 1, at: 4_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node2'] } },
+    { id: 2, at: 9_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node3'] } },
+  ]);
+  const { schedule: smallest, runs } = await shrinkRun({
+    target: { ...LATTICE, checkersOf: () => [neverKilled] },
+    scenario: { name: 'three-steps', says: '', claims: {}, exceptions: {}, schedule: () => schedule },
+    failed: ['never-killed'],
+    runsMax: 12,
+    backend: 'simulated',
+    nodes: 3,
+    rounds: 1,
+    durationMs: null,
+    seed: 1,
+    resultsIn: place,
+    signal: new AbortController().signal,
+    progress: () => undefined,
+  });
+  expect(smallest.steps.map(({ id }) => id)).toEqual([1]);
+  expect(smallest.steps[0]?.holdMs).toBeLessThan(HOLD_MS);
+  expect(runs).toBeLessThanOrEqual(12);
+}, 120_000);

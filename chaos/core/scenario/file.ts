@@ -1,0 +1,120 @@
+/**
+ * A scenario as a file in YAML or JSON, for any target: its steps, and what must hold.
+ *
+ * @see docs/reference/scenarios.md
+ */
+import { z } from 'zod';
+import type { Claims, Properties } from '../history/properties.ts';
+import { Name, parseText, readText } from '../util/files.ts';
+import { roundsOf, STEPS_MAX } from '../nemesis/schedule.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
+import { ScenarioUnsupportedError } from '../lab.ts';
+import { fileStep, plannedOf, schemaOf } from './file-step.ts';
+import type { FileStep } from './file-step.ts';
+import type { Dialect, Layout, Scenario } from './scenario.ts';
+import { scheduled } from './scheduled.ts';
+import type { Scheduled } from './scheduled.ts';
+import { verbsOf } from './verbs.ts';
+
+/** `claims` and `except` as a file has them. */
+export interface Stated {
+  readonly claims?: Readonly<Record<string, boolean | number | undefined>>;
+  readonly except?: Readonly<Record<string, string | undefined>>;
+}
+
+/** What the file says, before it becomes a scenario. */
+export interface ScenarioFile extends Stated, Pick<Scheduled, 'name' | 'says' | 'steps'> {
+  readonly settings: Schedule['settings'];
+  readonly seed: number | undefined;
+  readonly source: string;
+}
+
+const NO_REASON = 'withdrawn with `false`, without a reason';
+
+/** @param nodes the size of the cluster that the file must fit; null: the target's default. @throws BadFileError */
+export function readScenarioFile(
+  file: string,
+  dialect: Dialect,
+  nodes: number | null,
+  source = readText(file),
+): ScenarioFile {
+  const layout = dialect.layout(nodes);
+  const fitting = z
+    .array(fileStep(verbsOf(dialect), layout))
+    .min(1)
+    .max(100)
+    .superRefine((steps, context) => {
+      const problem = context.issues.length === 0 ? problemOf(steps, dialect, layout) : null;
+      if (problem === null) return;
+      const first = steps.findIndex((_, i) => problemOf(steps.slice(0, i + 1), dialect, layout) === problem);
+      context.addIssue({ code: 'custom', path: [first], message: problem });
+    });
+  const parsed = parseText(source, fileSchema(dialect, fitting), file);
+  const { name, hypothesis, steps, claims, except, seed, ...settings } = parsed;
+  const says = hypothesis ?? name;
+  return { name, says, claims, except, seed, source, settings, steps: (cast) => plannedOf(steps, cast) };
+}
+
+/** @param properties default: those that the file states */
+export function scenarioOf(file: ScenarioFile, properties = propertiesOf([file])): Scenario {
+  return { ...scheduled({ ...file, ...properties }), source: file.source, seed: file.seed };
+}
+
+/** Later statements override earlier ones. Withdrawing a claim is an exception, even if no reason is given. */
+export function propertiesOf(statements: readonly Stated[]): Properties {
+  const claims = new Map<string, Claims[string]>();
+  const exceptions = new Map<string, string>();
+  for (const { claims: made = {}, except = {} } of statements) {
+    for (const [name, claim] of Object.entries(made)) {
+      if (claim === false && claims.delete(name)) exceptions.set(name, NO_REASON);
+      if (claim === false || claim === undefined) continue;
+      claims.set(name, claim);
+      exceptions.delete(name);
+    }
+    for (const [name, reason] of Object.entries(except)) {
+      if (reason === undefined) continue;
+      claims.delete(name);
+      exceptions.set(name, reason);
+    }
+  }
+  return { claims: Object.fromEntries(claims), exceptions: Object.fromEntries(exceptions) };
+}
+
+/** The schema of `except`: a reason for each checker that is switched off. */
+export function exceptSchema(dialect: Pick<Dialect, 'claims' | 'checkersOf'>) {
+  const names = [...Object.keys(dialect.claims), ...dialect.checkersOf({}).map(({ name }) => name)];
+  const reason = z.string('must be a reason').trim().min(1).max(1_000).optional();
+  return z.strictObject(Object.fromEntries(names.map((name) => [name, reason]))).default({});
+}
+
+/** JSON Schema of a scenario file, for editors. */
+export function jsonSchemaOf(dialect: Dialect): object {
+  const step = z.union(Array.from(verbsOf(dialect), ([name, verb]) => schemaOf(name, verb)));
+  return z.toJSONSchema(fileSchema(dialect, z.array(step)), { io: 'input' });
+}
+
+function fileSchema<Steps extends z.ZodType>(dialect: Dialect, steps: Steps) {
+  return z.strictObject({
+    ...(dialect.settings as Record<never, never>),
+    name: Name,
+    hypothesis: z.string().min(1).max(1_000).optional(),
+    steps,
+    claims: z.strictObject(dialect.claims).default({}),
+    except: exceptSchema(dialect),
+    seed: z.int().min(0).max(0xffff_ffff).optional().describe('--seed overrides it; default: a random one'),
+  });
+}
+
+function problemOf(steps: readonly FileStep[], dialect: Dialect, layout: Layout): string | null {
+  const trial = scheduled({ name: '', says: '', steps: (cast) => plannedOf(steps, cast) });
+  try {
+    const schedule = trial.schedule({ layout, seed: 0, rounds: 1, durationMs: null, supports: () => null });
+    if (schedule.steps.length > STEPS_MAX)
+      return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
+    return roundsOf(schedule).flatMap((round) => dialect.problemOf?.(round) ?? [])[0] ?? null;
+  } catch (error) {
+    // A larger cluster may fit.
+    if (error instanceof ScenarioUnsupportedError) return null;
+    throw error;
+  }
+}

@@ -1,0 +1,56 @@
+/** A scenario: a schedule made from a seed, and the properties that the run must have. */
+import type { z } from 'zod';
+import type { Checker } from '../checker.ts';
+import type { FaultSpec } from '../../faults/registry.ts';
+import type { Claims, Properties } from '../history/properties.ts';
+import type { Schedule, Step } from '../nemesis/schedule.ts';
+
+export interface Scenario extends Properties {
+  readonly name: string;
+  /** what it does and what is expected */
+  readonly says: string;
+  /** the text of its file; absent: it is written in TypeScript */
+  readonly source?: string;
+  /** used if the user names none */
+  readonly seed?: number | undefined;
+  /** Everything that will happen. Throws ScenarioUnsupportedError if there are too few nodes. */
+  schedule(options: ScheduleOptions): Schedule;
+}
+
+export interface ScheduleOptions {
+  readonly layout: Layout;
+  readonly seed: number;
+  /** how often the steps are repeated; the nodes are shuffled each time */
+  readonly rounds: number;
+  /** how long faults are injected; null: as long as the scenario needs */
+  readonly durationMs: number | null;
+  /** returns null if the cluster supports the fault; used only by scenarios that choose their faults */
+  readonly supports: (spec: FaultSpec) => string | null;
+}
+
+/** The names in a cluster, known before it starts. */
+export interface Layout {
+  readonly nodes: readonly string[];
+  /** the nodes that clients use */
+  readonly servers: readonly string[];
+  /** the nodes of each service */
+  readonly services: ReadonlyMap<string, readonly string[]>;
+  /** the roles of all ports */
+  readonly ports: readonly string[];
+}
+
+/** What a target adds to the scenario format. */
+export interface Dialect {
+  /** @param nodes how many serve clients; null: the target's default */
+  layout(nodes: number | null): Layout;
+  /** the fields of `claims`: `true` or a budget makes a claim, and `false` withdraws it */
+  readonly claims: Readonly<Record<string, z.ZodType<boolean | number | undefined>>>;
+  /** the checkers of a run with these claims */
+  checkersOf(claims: Claims): readonly Checker[];
+  /** further fields of a file, which the driver finds in the schedule */
+  readonly settings: z.ZodRawShape;
+  /** further verbs, each with its fields; the driver performs them */
+  readonly actions: Readonly<Record<string, { readonly fields: z.ZodRawShape }>>;
+  /** @returns why the target cannot play these steps of one round; null: it can */
+  problemOf?(steps: readonly Step[]): string | null;
+}

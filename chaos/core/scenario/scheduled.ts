@@ -1,0 +1,59 @@
+/** Defines a scenario by its steps: which fault hits which nodes, and when. The rest is the same for all scenarios. */
+import type { Properties } from '../history/properties.ts';
+import { seeded, shuffled } from '../util/seeded.ts';
+import { roundsOf } from '../nemesis/schedule.ts';
+import type { ActionStep, FaultStep, Schedule, Step } from '../nemesis/schedule.ts';
+import type { Scenario, ScheduleOptions } from './scenario.ts';
+
+export interface Scheduled extends Partial<Properties> {
+  readonly name: string;
+  readonly says: string;
+  /** see `Dialect` */
+  readonly settings?: Schedule['settings'];
+  /** in any order */
+  readonly steps: (cast: Cast) => readonly Planned[];
+}
+
+/** The options of one repetition. */
+export interface Cast extends ScheduleOptions {
+  /** the nodes that clients use, shuffled by the seed */
+  readonly nodes: readonly string[];
+  /** 0 ≤ x < 1 */
+  readonly random: () => number;
+}
+
+export type Planned = Pick<Step, 'round' | 'at' | 'holdMs' | 'leader'> & Deed;
+export type Deed = Pick<FaultStep, 'spec'> | Pick<ActionStep, 'action' | 'nodes' | 'fields'>;
+
+export function scheduled(plan: Scheduled): Scenario {
+  const { name, says, settings = {}, claims = {}, exceptions = {} } = plan;
+  return {
+    name,
+    says,
+    claims,
+    exceptions,
+    schedule: (options) => ({
+      version: 1,
+      seed: options.seed,
+      nodes: options.layout.nodes,
+      settings,
+      claims,
+      exceptions,
+      steps: stepsOf(plan, options),
+    }),
+  };
+}
+
+function stepsOf(plan: Scheduled, options: ScheduleOptions): readonly Step[] {
+  const random = seeded(options.seed);
+  const rounds = Array.from({ length: options.rounds }, () => {
+    const planned = plan.steps({ ...options, nodes: shuffled(options.layout.servers, random), random });
+    const steps = planned.map((step): Step =>
+      'spec' in step ? { id: 0, do: 'fault', ...step } : { id: 0, do: 'action', ...step },
+    );
+    return roundsOf({ steps });
+  }).flat();
+  return rounds
+    .flatMap((steps, i) => steps.toSorted((a, b) => a.at - b.at).map((step) => ({ ...step, round: i + 1 })))
+    .map((step, id) => ({ ...step, id }));
+}

@@ -1,0 +1,259 @@
+/**
+ * What a gate has shown, as a few tables: promise × scenario, what is not covered, exceptions, and times. They follow
+ * from the checkers' verdicts. The terminal, the page and the summary of a CI job all show these same tables.
+ */
+import { quantile } from '../core/util/quantile.ts';
+import { RECOVERY, seriesOf } from '../core/history/measures.ts';
+import { PromiseId } from '../core/util/promises.ts';
+import type { Verdict } from '../core/verdict.ts';
+import type { GateResults, Results, Run } from '../core/run/results.ts';
+
+/** One run of one scenario of a gate. */
+export interface Attempt extends Run {
+  /** checkers that are known to fail */
+  readonly breaks: readonly string[];
+  /** how it counts for the gate: with `breaks`, it passes if exactly these failed */
+  readonly verdict: Verdict;
+  readonly reasons: readonly string[];
+  /** it was inconclusive, and the next attempt counts instead */
+  readonly isRepeated: boolean;
+}
+
+export interface Gate {
+  readonly results: GateResults;
+  readonly attempts: readonly Attempt[];
+  /** promises, or the names of checkers */
+  readonly properties: readonly string[];
+  readonly directory: string;
+}
+
+type Tone = 'good' | 'bad' | 'unsure';
+
+export interface Cell {
+  readonly text: string;
+  readonly tone?: Tone;
+  /** what an abbreviation stands for */
+  readonly means?: string;
+  /** the run that it is about */
+  readonly run?: Run;
+}
+
+export interface Table {
+  readonly title: string;
+  readonly note?: string;
+  readonly head: readonly Cell[];
+  readonly rows: readonly (readonly Cell[])[];
+}
+
+/** A cell shows the first of these that any of its checks gave. */
+const SIGNS = {
+  fail: { text: '✕', tone: 'bad' },
+  unknown: { text: '?', tone: 'unsure' },
+  known: { text: '!', tone: 'unsure' },
+  pass: { text: '✓', tone: 'good' },
+  none: { text: '·' },
+} as const satisfies Record<string, Cell>;
+type Sign = keyof typeof SIGNS;
+
+const VERDICTS = {
+  pass: 'pass',
+  fail: 'FAIL',
+  inconclusive: 'inconclusive',
+  unsupported: 'skipped',
+  error: 'lab error',
+  interrupted: 'interrupted',
+} as const;
+
+const PROMISES = {
+  P1: 'acknowledged writes survive',
+  P2: 'the nodes converge',
+  P3: 'the mode is honest',
+  P4: 'one lung is enough',
+  P5: 'no conflict is swallowed',
+  P6: 'only members take part',
+  P7: 'bad input changes nothing',
+  P8: 'a root means something',
+  P9: 'stored data stays',
+  P10: 'traffic and reads are private',
+} as const;
+
+const REASONS_SHOWN = 3;
+
+/** @returns only tables that have rows */
+export function tablesOf(gate: Gate): readonly Table[] {
+  const counted = gate.attempts.filter(({ isRepeated }) => !isRepeated);
+  const tables = [
+    matrixOf(gate),
+    gapsOf(gate, counted),
+    exceptionsOf(counted),
+    reasonsOf(gate),
+    timesOf(gate, counted),
+  ];
+  return tables.filter(({ rows }) => rows.length > 0);
+}
+
+/** What the verdict alone would hide: skipped scenarios, and repeated ones. */
+export function remarksOf({ results, attempts }: Gate): readonly string[] {
+  const named = (those: readonly Attempt[]): readonly string[] => those.map((one) => one.results.scenario);
+  const skipped = named(attempts.filter(({ verdict }) => verdict === 'unsupported'));
+  const refused = skipped.filter((name) => !results.allowedSkips.includes(name));
+  const repeated = named(attempts.filter(({ isRepeated }) => isRepeated));
+  return [
+    ...(skipped.length > 0 ? [`partial: skipped ${skipped.join(', ')}`] : []),
+    ...(refused.length > 0 ? [`in CI, a skip needs --allow-skip NAME: ${refused.join(', ')}`] : []),
+    ...(repeated.length > 0 ? [`repeated once: ${repeated.join(', ')}`] : []),
+  ];
+}
+
+/** Like `PASS (partial: skipped disk-full)`. */
+export function verdictLineOf(gate: Gate): string {
+  const remarks = remarksOf(gate).join('; ');
+  return `${gate.results.verdict.toUpperCase()}${remarks === '' ? '' : ` (${remarks})`}`;
+}
+
+export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts }: Gate): string {
+  const counted = attempts.filter(({ isRepeated }) => !isRepeated);
+  const passed = counted.filter(({ verdict }) => verdict === 'pass').length;
+  const seconds = Math.round(tookMs / 1000);
+  const cluster = `${nodes} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
+  return `${passed} of ${counted.length} scenarios passed on ${cluster}, seed ${seed}, in ${seconds} s`;
+}
+
+function matrixOf({ attempts, properties }: Gate): Table {
+  const shown = properties.filter(
+    (id) => PromiseId.safeParse(id).success || attempts.some((one) => signOf(one, id) !== 'none'),
+  );
+  const head = shown.map((id) => ({ text: id, means: meaningOf(id, attempts) }));
+  return {
+    title: 'What each scenario has shown',
+    note: '✓ held, ✕ broken, ? undecided, ! broken as known, · not tested',
+    head: [...cells('scenario', 'verdict'), ...head, { text: 'took' }],
+    rows: attempts.map((one) => [
+      nameOf(one),
+      { text: VERDICTS[one.verdict], tone: toneOf(one.verdict) },
+      ...shown.map((id) => SIGNS[signOf(one, id)]),
+      { text: `${Math.round(one.results.tookMs / 1000)} s` },
+    ]),
+  };
+}
+
+/** A check that held says nothing if the faults of its run are not proven. */
+function signOf({ results, breaks }: Attempt, id: string): Sign {
+  const checks = results.checks.filter((check) => isAbout(check, id));
+  const signs = checks.map(({ checker, verdict }): Sign => {
+    if (verdict === 'fail') return breaks.includes(checker) ? 'known' : 'fail';
+    return results.unproven === null ? verdict : 'unknown';
+  });
+  return (Object.keys(SIGNS) as Sign[]).find((sign) => signs.includes(sign)) ?? 'none';
+}
+
+/** The lattice's gate tests only a part of these promises. */
+const GAPS = {
+  P1: 'no scenario kills all nodes at the moment when a writer loses its disk',
+  P6: 'only one member lies; no member is revoked (`chaos adversaries` does that)',
+  P9: 'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge',
+  P10: 'only the traffic between members is checked; closed reads and TLS of the API are not',
+} as const;
+
+function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Table {
+  const isDecided = (id: string): boolean =>
+    counted.some((one) => !['none', 'unknown'].includes(signOf(one, id)));
+  const undecided = properties.filter((id) => !isDecided(id));
+  const skipped = counted.filter(({ verdict }) => verdict === 'unsupported');
+  return {
+    title: 'Not covered',
+    head: cells('what', 'why'),
+    rows: [
+      ...undecided.map((id) => cells(id, `${meaningOf(id, counted)}: no scenario has decided this`)),
+      ...Object.entries(GAPS)
+        .filter(([id]) => properties.includes(id) && isDecided(id))
+        .map((gap) => cells(...gap)),
+      ...skipped.map((one) => [nameOf(one), { text: one.reasons[0] ?? '' }]),
+      ...(results.notRun.length > 0 ? [cells('not run', results.notRun.join(', '))] : []),
+    ],
+  };
+}
+
+function exceptionsOf(counted: readonly Attempt[]): Table {
+  return {
+    title: 'Exceptions',
+    head: cells('scenario', 'checker', 'why'),
+    rows: counted.flatMap((one) => {
+      const { exceptions = [] } = one.results;
+      return [
+        ...exceptions.map(({ checker, reason }) => [nameOf(one), ...cells(checker, reason)]),
+        ...one.breaks.map((checker) => [
+          nameOf(one),
+          ...cells(checker, 'known to break here, and must break'),
+        ]),
+      ];
+    }),
+  };
+}
+
+function reasonsOf({ attempts }: Gate): Table {
+  return {
+    title: 'Why runs did not pass',
+    head: cells('scenario', 'why'),
+    rows: attempts
+      .filter(({ verdict }) => verdict !== 'unsupported')
+      .flatMap((one) => one.reasons.slice(0, REASONS_SHOWN).map((text) => [nameOf(one), { text }])),
+  };
+}
+
+/** Recoveries without a budget get a row too, because the slowest recovery of a gate is often among them. */
+function timesOf({ results }: Gate, counted: readonly Attempt[]): Table {
+  const all = counted
+    .flatMap((one) => one.results.measurements)
+    .filter(({ what, budgetMs }) => budgetMs !== null || what === RECOVERY)
+    .map(({ what, ms, budgetMs }) => ({ what: seriesOf(what), ms: ms ?? Infinity, budgetMs }));
+  const shown = (ms: number): string => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : 'never');
+  const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${what} ${budgetMs}`);
+  return {
+    title: 'Measured times and budgets',
+    ...(results.target === undefined &&
+      results.backend !== 'simulated' && {
+        note: 'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
+      }),
+    head: cells('what', 'median', 'slowest', 'budget', 'met'),
+    rows: Array.from(kinds.values(), (samples) => {
+      const { what = '', budgetMs = null } = samples[0] ?? {};
+      const times = samples.map(({ ms }) => ms);
+      const measured = cells(what, shown(quantile(times, 0.5)), shown(Math.max(...times)));
+      if (budgetMs === null) return [...measured, ...cells('no budget', '')];
+      const met = times.filter((ms) => ms <= budgetMs).length;
+      return [
+        ...measured,
+        { text: shown(budgetMs) },
+        { text: `${met}/${times.length}`, tone: met === times.length ? 'good' : 'unsure' },
+      ];
+    }),
+  };
+}
+
+function meaningOf(id: string, attempts: readonly Attempt[]): string {
+  const promise = PromiseId.safeParse(id).data;
+  if (promise !== undefined) return PROMISES[promise];
+  for (const { results } of attempts) {
+    const check = results.checks.find((one) => isAbout(one, id));
+    if (check !== undefined) return check.claim;
+  }
+  return 'not checked';
+}
+
+function isAbout({ checker, promises = [] }: Results['checks'][number], id: string): boolean {
+  return checker === id || promises.some((promise) => promise === id);
+}
+
+function nameOf(attempt: Attempt): Cell {
+  const name = attempt.results.scenario;
+  return { text: attempt.isRepeated ? `${name}, first attempt` : name, run: attempt };
+}
+
+function toneOf(verdict: Verdict): Tone {
+  return verdict === 'pass' ? 'good' : verdict === 'fail' ? 'bad' : 'unsure';
+}
+
+function cells(...texts: readonly string[]): readonly Cell[] {
+  return texts.map((text) => ({ text }));
+}

@@ -1,0 +1,206 @@
+/** report.html: the verdict of one run, then its timeline, then every measurement, claim and proof. */
+import { isOfTarget } from '../../core/run/results.ts';
+import type { EvidenceFile, Results } from '../../core/run/results.ts';
+import { quantile } from '../../core/util/quantile.ts';
+import type { Timeline } from '../timeline.ts';
+import type { Translations } from '../translation.ts';
+import { renderEnvironment } from './environment.ts';
+import { renderLatencies } from './latencies.ts';
+import { LANES_MAX, renderLanes } from './lanes.ts';
+import { html } from './markup.ts';
+import type { Markup } from './markup.ts';
+import { LANGUAGES, renderPage } from './page.ts';
+import { renderChecks, renderEvidence, renderMeasurements } from './tables.ts';
+import { both, milliseconds, said, VERDICT_SENTENCES, VERDICT_WORDS, BACKEND_WORDS } from './bilingual.ts';
+
+export interface ReportOf {
+  readonly results: Results;
+  readonly evidence: EvidenceFile;
+  readonly timeline: Timeline;
+  readonly translations?: Translations | undefined;
+}
+
+export function renderReport(report: ReportOf): string {
+  const { results, evidence, timeline, translations = {} } = report;
+  const pictures = isOfTarget(results)
+    ? answers(timeline)
+    : html`${picture(timeline)} ${latencies(timeline)}`;
+  return renderPage(
+    `${results.scenario}: ${results.verdict}`,
+    html`${head(results, translations)}${verdict(results)}${figures(report)}${pictures}
+    ${renderMeasurements(results, translations)}${renderChecks(results, timeline, translations)}
+    ${renderEvidence(evidence.proofs)}${renderEnvironment(results)}${guide()}`,
+  );
+}
+
+function head(results: Results, translations: Translations): Markup {
+  const { scenario, says, backend, nodes, seed, rounds, startedAt, runId } = results;
+  return html`<header class="top">
+    <div>
+      <div class="brand">Aethel Lattice · ${both('resilience report', 'relatório de resiliência')}</div>
+      <h1>${scenario}</h1>
+      <p class="soft">${said(says, translations)}</p>
+      <p class="soft">
+        ${nodes.length} ${BACKEND_WORDS[backend]} · ${both('seed', 'semente')}
+        <code>${seed}</code>${rounds > 1 ? html` · ${rounds} ${both('rounds', 'rodadas')}` : null} ·
+        ${startedAt.slice(0, 19).replace('T', ' ')} UTC · ${both('run', 'execução')} <code>${runId}</code>
+      </p>
+    </div>
+    ${LANGUAGES}
+  </header>`;
+}
+
+/** Violations are listed with their claims further down; here are only the other reasons. */
+function verdict({ verdict: word, reasons: all, checks }: Results): Markup {
+  const told = new Set(checks.flatMap(({ violations }) => violations.map(({ what }) => what)));
+  const reasons = all.filter((reason) => !told.has(reason));
+  return html`<div class="verdict v-${word}">
+    <strong>${VERDICT_WORDS[word]}</strong>
+    <div>
+      ${VERDICT_SENTENCES[word]}${
+        reasons.length === 0
+          ? null
+          : html`<ul>
+              ${reasons.slice(0, 12).map((reason) => html`<li>${reason}</li>`)}
+            </ul>`
+      }
+    </div>
+  </div>`;
+}
+
+function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup {
+  const times = timeline.writes.flatMap(({ tookMs }) => (tookMs === null ? [] : [tookMs]));
+  const timeOf = (share: number): string => milliseconds(times.length === 0 ? null : quantile(times, share));
+  const claims = results.checks.map(({ verdict: one }) => one === 'pass');
+  const proven = proofs.flatMap(({ evidence: { checks } }) => checks.map(({ holds }) => holds));
+  const share = (all: readonly boolean[]): string => `${all.filter(Boolean).length} / ${all.length}`;
+  const figure = (label: Markup, value: string): Markup =>
+    html`<div>
+      <dt>${label}</dt>
+      <dd>${value}</dd>
+    </div>`;
+  const spread = [
+    figure(both('readable everywhere, median', 'legível em todos, mediana'), timeOf(0.5)),
+    figure(both('readable everywhere, p99', 'legível em todos, p99'), timeOf(0.99)),
+  ];
+  return html`<dl class="figures">
+    ${figure(both('writes acknowledged', 'escritas confirmadas'), String(results.writes.ok))}
+    ${figure(both('writes lost', 'escritas perdidas'), lostOf(results))}
+    ${isOfTarget(results) ? null : spread}
+    ${figure(both('claims that held', 'afirmações confirmadas'), share(claims))}
+    ${figure(both('fault checks that held', 'verificações das falhas'), share(proven))}
+    ${figure(both('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
+  </dl>`;
+}
+
+/** `?` where the checker came to no verdict. */
+function lostOf({ checks }: Results): string {
+  const check = checks.find(({ checker }) => checker.endsWith('lost-writes'));
+  const lost = check?.numbers?.['lost'];
+  return check === undefined || check.verdict === 'unknown' || lost === undefined ? '?' : String(lost);
+}
+
+function answers(timeline: Timeline): Markup {
+  return html`<section>
+    <h2 id="lanes-title">${both('What each node answered', 'O que cada nó respondeu')}</h2>
+    <p class="note">
+      ${both(
+        'One lane per node. The wide strip shows writes, or the steady probe. The thin strip shows reads.',
+        'Uma faixa por nó. A barra larga mostra as escritas, ou a sonda. A barra fina mostra as leituras.',
+      )}
+    </p>
+    <div class="wide">${renderLanes(timeline)}</div>
+    <p class="legend">
+      <span><i style="background:var(--p2p)"></i>${both('succeeded', 'bem-sucedida')}</span>
+      <span><i style="background:var(--none)"></i>${both('outcome unknown', 'resultado desconhecido')}</span>
+      <span
+        ><i style="background:var(--down)"></i
+        >${both('refused or unanswered', 'recusada ou sem resposta')}</span
+      >
+      <span><i class="k-band"></i>${both('fault', 'falha')}</span>
+    </p>
+  </section>`;
+}
+
+function picture(timeline: Timeline): Markup {
+  const more = timeline.lanes.length - LANES_MAX;
+  return html`<section>
+    <h2 id="lanes-title">${both('Mode and state of every node', 'Modo e estado de cada nó')}</h2>
+    <p class="note">
+      ${both(
+        `One lane per node. The wide strip shows the sync_mode that the node reports. The thin strip below shows
+        its Merkle root as a colour: nodes with the same colour have the same state. Each stroke above is an
+        acknowledged write; a taller stroke took longer to be readable on all nodes.`,
+        `Uma faixa por nó. A barra larga mostra o sync_mode que o nó informa. A barra fina mostra sua raiz de
+        Merkle como cor: nós da mesma cor têm o mesmo estado. Cada traço acima é uma escrita confirmada; quanto
+        mais alto, mais tempo ela levou para ser legível em todos os nós.`,
+      )}
+    </p>
+    <div class="wide">${renderLanes(timeline)}</div>
+    ${
+      more > 0
+        ? html`<p class="note">
+            ${both(`${more} more nodes are in history.jsonl.`, `Mais ${more} nós estão em history.jsonl.`)}
+          </p>`
+        : null
+    }
+    <p class="legend">
+      <span><i style="background:var(--p2p)"></i>P2P</span
+      ><span><i style="background:var(--http)"></i>HTTP</span
+      ><span><i style="background:var(--none)"></i>NONE</span
+      ><span><i style="background:var(--down)"></i>${both('does not answer', 'não responde')}</span
+      ><span><i class="k-band"></i>${both('fault', 'falha')}</span
+      ><span><i class="k-root"></i>${both('root', 'raiz')}</span
+      ><span
+        ><i class="k-write"></i>${both(
+          'write (1 ms to 10 s, logarithmic; red above 1 s)',
+          'escrita (1 ms a 10 s, logarítmico; vermelho acima de 1 s)',
+        )}</span
+      ><span
+        >${both('bottom row: number of different roots', 'linha inferior: número de raízes diferentes')}</span
+      >
+    </p>
+  </section>`;
+}
+
+function latencies(timeline: Timeline): Markup {
+  const unseen = timeline.writes.filter(({ tookMs }) => tookMs === null).length;
+  return html`<section>
+    <h2 id="latencies-title">
+      ${both(
+        'Time from acknowledgement to readable on every node',
+        'Tempo da confirmação até ser legível em todos os nós',
+      )}
+    </h2>
+    <p class="note">
+      ${both(
+        `Each dot is one write or more. The budget applies to an undisturbed cluster; a fault may cost more.${
+          unseen > 0
+            ? ` ${unseen} writes were not seen on all nodes in time; the claims below say whether any is lost.`
+            : ''
+        }`,
+        `Cada ponto é uma ou mais escritas. A meta vale para um cluster sem falhas; uma falha pode custar mais.${
+          unseen > 0
+            ? ` ${unseen} escritas não chegaram a todos os nós a tempo; as afirmações abaixo dizem se alguma se perdeu.`
+            : ''
+        }`,
+      )}
+    </p>
+    <div class="wide">${renderLatencies(timeline)}</div>
+  </section>`;
+}
+
+function guide(): Markup {
+  return html`<footer>
+    <p>
+      ${both(
+        `This report covers one run, on one machine, under the faults shown. It is a resilience test by fault
+        injection, not a threat-led penetration test. The data behind the verdict is in the same directory:
+        history.jsonl, evidence.json, schedule.json, results.json and the logs of the nodes.`,
+        `Este relatório cobre uma execução, em uma máquina, sob as falhas mostradas. É um teste de resiliência
+        por injeção de falhas, não um teste de intrusão orientado por ameaças. Os dados que sustentam o veredito
+        estão no mesmo diretório: history.jsonl, evidence.json, schedule.json, results.json e os logs dos nós.`,
+      )}
+    </p>
+  </footer>`;
+}

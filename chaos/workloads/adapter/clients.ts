@@ -1,0 +1,327 @@
+/**
+ * The clients of a target. Each stays with one node, so that a fault shows what that node tells its users.
+ *
+ *   adding      writes new keys at a steady pace, whether or not earlier writes are answered: shows losses and gaps
+ *   updating    writes keys, overwrites each once and then leaves it alone: shows lost updates
+ *   registers   several clients read, write and swap one of a few keys at the same moment: shows stale reads and races
+ *   banking     several clients transfer and read balances at the same moment, if a claim asks for it
+ *   probing     asks the steady probe, where there is no adapter
+ */
+import { hash } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import { errorMessage } from '../../core/util/error-message.ts';
+import type { Adapter, Asked, Call } from './adapter-types.ts';
+import { COMMON_ACCOUNT, isRead } from './adapter-lines.ts';
+import type { Operation, Readback } from './adapter-lines.ts';
+import { endLine, invokeLine } from './adapter-operations.ts';
+import type { Answer, Asking as Request } from './adapter-operations.ts';
+import type { History } from '../../core/history/history.ts';
+import type { Secrets } from '../../core/util/secrets.ts';
+import { mapValues } from '../../compose/project.ts';
+import { unkeptRegisters } from './finals.ts';
+import { ask, isOk, untilAborted } from '../../compose/probe.ts';
+import { Serving } from '../serving.ts';
+import type { Description } from '../../compose/target.ts';
+import type { Variables } from '../../compose/template.ts';
+
+export interface Server extends Asked {
+  readonly isUp: boolean;
+}
+
+export interface ClientsModules {
+  readonly target: Pick<Description, 'adapter' | 'steady' | 'clients'>;
+  readonly servers: readonly Server[];
+  readonly variables: Variables;
+  /** in [0, 1) */
+  readonly random: () => number;
+  readonly history: History;
+  readonly secrets: Secrets;
+  /** gets each operation as the history has it, but not redacted */
+  readonly ended: (operation: Operation) => void;
+}
+
+/** Few, so that different clients contend for them. */
+const REGISTERS = ['register-a', 'register-b', 'register-c'];
+/** Clients of one node that send their requests together. Independent clients of a fast node would hardly overlap. */
+const RIVALS = 3;
+const READ_SHARE = 0.4;
+const CAS_SHARE = 0.35;
+/** The share of swaps that expect an old value, and so must be refused. */
+const OLD_SHARE = 0.3;
+/** The maximum number of requests in flight per client. */
+const UNANSWERED_MAX = 32;
+/** Concurrent final reads per node. */
+const READERS = 8;
+/** Of keys that a node lists, the final reads fetch about this many values at most. */
+const VALUES_MAX = 2_000;
+/** Final reads ask what a node has, not how fast it is. They come in a burst, which a busy machine answers slowly. */
+const FINAL_TIMEOUT_MS = 10_000;
+
+const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.keys(all).length <= 100);
+
+type Asking = Omit<Request, 'node'>;
+
+export class Clients {
+  readonly serving = new Serving();
+  readonly #modules: ClientsModules;
+  /** every `add` and `update`. Each writes the name of its key as the value, and is the last write of this key */
+  readonly #lastWrites: Operation[] = [];
+  readonly #onRegisters: Operation[] = [];
+  /** by register: the last few values that any client has seen, the newest first */
+  readonly #seen = new Map<string, readonly string[]>();
+  #loops: readonly Promise<void>[] = [];
+  #isRunning = false;
+  #count = 0;
+
+  constructor(modules: ClientsModules) {
+    this.#modules = modules;
+  }
+
+  start({ hasBank = false } = {}): void {
+    const { servers, target } = this.#modules;
+    const { adapter } = target;
+    this.#isRunning = true;
+    this.#loops = servers.flatMap((node, i) => {
+      if (adapter === null) return this.#repeat(node, UNANSWERED_MAX, () => this.#probe(node));
+      const inserted: Operation[] = [];
+      const account = `account-${i + 1}`;
+      return [
+        this.#repeat(node, UNANSWERED_MAX, () => this.#add(node, adapter)),
+        this.#repeat(node, 1, () => this.#update(node, adapter, inserted)),
+        this.#contend(node, (key) => this.#useRegister(node, adapter, key)),
+        ...(hasBank ? [this.#contend(node, () => this.#useBank(node, adapter, account))] : []),
+      ];
+    });
+  }
+
+  /** Resolves when every request has ended. */
+  async stop(): Promise<void> {
+    this.#isRunning = false;
+    await Promise.all(this.#loops);
+  }
+
+  /**
+   * Reads the registers, and every key that was added or updated.
+   *
+   * @param deadline keys that are not read by then stay unanswered
+   */
+  async readFinal(node: Server, adapter: Adapter, deadline: AbortSignal): Promise<Readback> {
+    const read = (key: string): Promise<string | null | undefined> =>
+      this.#call(node, key, (call) => adapter.read(call), FINAL_TIMEOUT_MS).catch(() => undefined);
+    const listed = new Set(
+      await this.#call(node, '', async (call) => adapter.list?.(call), FINAL_TIMEOUT_MS).catch(() => []),
+    );
+    // A listing has no values, so it says nothing about an update.
+    const stride = Math.ceil(this.#lastWrites.length / VALUES_MAX);
+    const { trusted = [], open = [] } = Object.groupBy(this.#lastWrites, ({ f, key, outcome }, i) =>
+      f === 'add' && outcome !== 'fail' && i % stride !== 0 && listed.has(key) ? 'trusted' : 'open',
+    );
+    const shown = trusted.map(({ key }) => key);
+    const missing: string[] = [];
+    const wrong: Record<string, string> = {};
+    const unread = open.map(({ key }) => key).values();
+    const reader = async (): Promise<void> => {
+      for (const key of unread) {
+        const value = deadline.aborted ? undefined : await read(key);
+        if (value === undefined) continue;
+        (value === key ? shown : missing).push(key);
+        // Only a hash, because all keys share one line of the history.
+        if (value !== key && value !== null) wrong[key] = hash('sha256', JSON.stringify(value)).slice(0, 16);
+      }
+    };
+    await Promise.all(Array.from({ length: READERS }, reader));
+    const values = await Promise.all(REGISTERS.map(read));
+    const registers = values.includes(undefined)
+      ? null
+      : Object.fromEntries(REGISTERS.map((key, i) => [key, values[i]?.slice(0, 1_000) ?? null]));
+    return {
+      type: 'readback',
+      node: node.name,
+      at: this.#modules.history.now(),
+      shown,
+      missing,
+      wrong,
+      registers,
+    };
+  }
+
+  /** As it may stand in a history. */
+  redacted(final: Readback): Readback {
+    const { secrets } = this.#modules;
+    const registers =
+      final.registers && mapValues(final.registers, (value) => value && secrets.aliasOf(value));
+    return { ...final, registers };
+  }
+
+  /** Whether all nodes gave the same answers, and no acknowledged write is missing. */
+  areSettled(finals: readonly Readback[]): boolean {
+    const [first, ...others] = finals.map(({ shown, missing, wrong, registers }) => ({
+      shown: new Set(shown),
+      answers: shown.length + missing.length,
+      wrong,
+      registers,
+    }));
+    return (
+      first?.answers === this.#lastWrites.length &&
+      first.registers !== null &&
+      this.#lastWrites.every(({ key, outcome }) => outcome !== 'ok' || first.shown.has(key)) &&
+      unkeptRegisters(this.#onRegisters, finals).length === 0 &&
+      others.every((other) => isDeepStrictEqual(other, first))
+    );
+  }
+
+  async #repeat(node: Server, atOnce: number, request: () => Promise<unknown>, pauses = 1): Promise<void> {
+    const { target, random } = this.#modules;
+    const unanswered = new Set<Promise<unknown>>();
+    while (this.#isRunning) {
+      if (node.isUp && unanswered.size < atOnce) {
+        const answered = request().finally(() => unanswered.delete(answered));
+        unanswered.add(answered);
+      }
+      await delay(pauses * target.clients.every * (0.5 + random()));
+    }
+    await Promise.all(unanswered);
+  }
+
+  /** Repeats rounds of requests about one key. Half of them start at once, the others while those are under way. */
+  #contend(node: Server, request: (key: string) => Promise<Operation>): Promise<void> {
+    const { random, target } = this.#modules;
+    let tookMs = 0;
+    const round = async (): Promise<void> => {
+      const key = REGISTERS[Math.floor(random() * REGISTERS.length)] ?? '';
+      const rival = async (): Promise<number> => {
+        const lateMs = (2 * random() - 1) * Math.min(tookMs, target.clients.every);
+        if (lateMs >= 1) await delay(lateMs);
+        const { invokedAt, endedAt } = await request(key);
+        return endedAt - invokedAt;
+      };
+      tookMs = Math.max(...(await Promise.all(Array.from({ length: RIVALS }, rival))));
+    };
+    return this.#repeat(node, 1, round, 2);
+  }
+
+  async #add(node: Server, adapter: Adapter): Promise<void> {
+    const key = `key-${this.#next()}`;
+    this.#lastWrites.push(
+      await this.#perform(node, { f: 'add', key, value: key }, (call) => adapter.write(call, key)),
+    );
+  }
+
+  /** @param inserted what this node has acknowledged, and no update has touched */
+  async #update(node: Server, adapter: Adapter, inserted: Operation[]): Promise<void> {
+    const { random } = this.#modules;
+    const [old] = random() < 0.5 ? inserted.splice(Math.floor(random() * inserted.length), 1) : [];
+    if (old === undefined) {
+      const [key, value] = [`key-${this.#next()}`, `v${this.#next()}`];
+      const done = await this.#perform(node, { f: 'insert', key, value }, (call) =>
+        adapter.write(call, value),
+      );
+      if (done.outcome === 'ok') inserted.push(done);
+      return;
+    }
+    const { key, value: from } = old;
+    // A store may keep what is written, and forget what is swapped.
+    const cas = random() < 0.5 ? adapter.cas?.bind(adapter) : undefined;
+    this.#lastWrites.push(
+      await this.#perform(node, { f: 'update', key, value: key }, (call) =>
+        cas === undefined ? adapter.write(call, key) : cas(call, from ?? '', key),
+      ),
+    );
+  }
+
+  /** Every written value is unique, so a read shows which write it saw. */
+  async #useRegister(node: Server, adapter: Adapter, key: string): Promise<Operation> {
+    const { random } = this.#modules;
+    const seen = this.#seen.get(key) ?? [];
+    const [lot, from, value] = [random(), seen.at(random() < OLD_SHARE ? -1 : 0), `v${this.#next()}`];
+    const cas = adapter.cas?.bind(adapter);
+    let done: Operation;
+    if (lot < READ_SHARE)
+      done = await this.#perform(node, { f: 'read', key, value: null }, (call) => adapter.read(call));
+    else if (lot < READ_SHARE + CAS_SHARE && cas !== undefined && from !== undefined)
+      done = await this.#perform(node, { f: 'cas', key, from, value }, (call) => cas(call, from, value));
+    else done = await this.#perform(node, { f: 'write', key, value }, (call) => adapter.write(call, value));
+    this.#onRegisters.push(done);
+    if (done.outcome === 'ok' && done.value !== null)
+      this.#seen.set(key, [...new Set([done.value, ...(this.#seen.get(key) ?? [])])].slice(0, 2 * RIVALS));
+    return done;
+  }
+
+  #useBank(node: Server, adapter: Adapter, account: string): Promise<Operation> {
+    if (this.#modules.random() < READ_SHARE)
+      return this.#perform(node, { f: 'balances', key: '', value: null }, async (call) =>
+        adapter.balances?.(call),
+      );
+    return this.#perform(node, { f: 'transfer', key: account, value: null }, async (call) =>
+      adapter.transfer?.(call, COMMON_ACCOUNT, account),
+    );
+  }
+
+  #probe(node: Server): Promise<Operation> {
+    const { steady = {} } = this.#modules.target;
+    return this.#perform(node, { f: 'probe', key: '', value: null }, async ({ variables, signal }) => {
+      const answer = await ask(node, steady, variables, signal);
+      if (!isOk(steady, answer)) throw new Error(answer);
+      const value = steady.http === undefined ? null : `${answer[0]}xx`;
+      if (this.serving.isUnlikeBefore({ f: 'probe', value })) throw new Error(`unlike before: ${answer}`);
+      return value;
+    });
+  }
+
+  async #perform(node: Server, asking: Asking, work: (call: Call) => Promise<unknown>): Promise<Operation> {
+    const { history, secrets, ended } = this.#modules;
+    const [op, request] = [history.nextOp(), { ...asking, node: node.name }];
+    const invokedAt = history.add(
+      invokeLine(op, { ...request, from: asking.from && secrets.aliasOf(asking.from) }),
+    );
+    const result: Answer = await this.#call(node, asking.key, work).then(
+      (answer) => resultOf(asking, answer),
+      (error: unknown) => ({
+        // Reads and probes change nothing, so an unanswered one counts as failed.
+        outcome: isRead(asking) || asking.f === 'probe' ? ('fail' as const) : ('info' as const),
+        reason: errorMessage(error).slice(0, 250),
+      }),
+    );
+    const { value, reason } = result;
+    const shown = {
+      ...result,
+      ...(value && { value: secrets.aliasOf(value) }),
+      reason: reason && secrets.redact(reason),
+    };
+    const operation = { ...request, invokedAt, endedAt: history.add(endLine(op, request, shown)), ...result };
+    this.serving.take(operation);
+    ended(operation);
+    return operation;
+  }
+
+  async #call<T>(node: Server, key: string, work: (call: Call) => Promise<T>, leastMs = 0): Promise<T> {
+    const { target, variables } = this.#modules;
+    const signal = AbortSignal.timeout(Math.max(leastMs, target.clients.timeout));
+    return untilAborted(
+      work({ node, key, variables: { ...variables, id: String(this.#next()) }, signal }),
+      signal,
+    );
+  }
+
+  #next(): number {
+    return (this.#count += 1);
+  }
+}
+
+/** An adapter module is third-party code, so a return value outside the contract tells us nothing. */
+function resultOf(asking: Asking, answer: unknown): Answer {
+  if (asking.f === 'probe') return { outcome: 'ok', value: answer as string | null };
+  if (answer === 'mismatch' && ['cas', 'update'].includes(asking.f))
+    return { outcome: 'fail', isMismatch: true };
+  if (!isRead(asking) && typeof answer === 'boolean') return { outcome: answer ? 'ok' : 'fail' };
+  if (asking.f === 'read' && (answer === null || typeof answer === 'string'))
+    return { outcome: 'ok', value: answer?.slice(0, 1_000) ?? null };
+  const balances = asking.f === 'balances' ? Balances.safeParse(answer).data : undefined;
+  if (balances !== undefined) return { outcome: 'ok', balances };
+  return {
+    outcome: isRead(asking) ? 'fail' : 'info',
+    reason: `the adapter returned a wrong ${typeof answer}`,
+  };
+}

@@ -1,0 +1,66 @@
+/** The checkers of a target file, by the names of its claims. */
+import type { Operation } from './adapter-lines.ts';
+import { budgetOf } from '../../core/history/properties.ts';
+import type { Claims } from '../../core/history/properties.ts';
+import { sometimes } from '../../core/checker.ts';
+import type { Checker, Finding } from '../../core/checker.ts';
+import { conservation, linearizableBank } from './bank.ts';
+import { succeededLate } from './conditions.ts';
+import { convergence, noLostWrites } from './finals.ts';
+import { observing } from './observed.ts';
+import type { Observed } from './observed.ts';
+import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
+import { availability, recovery } from './times.ts';
+
+/** These need an adapter with `transfer` and `balances`. */
+export const OF_BANK: readonly Checker[] = [
+  ofReads('conservation', 'the accounts add up to the same sum in every read on every node', conservation, [
+    'balances',
+    'transfer',
+  ]),
+  ofReads('linearizable-bank', 'transfers and reads of all balances are linearizable', linearizableBank, [
+    'balances',
+    'transfer',
+  ]),
+];
+
+/** These need an adapter. */
+export const OF_DATA: readonly Checker[] = [
+  { name: 'no-lost-writes', claim: 'no acknowledged write is lost', begin: observing(noLostWrites) },
+  ofReads('no-stale-reads', 'no read misses a write that was acknowledged before it', noStaleReads, [
+    'read',
+    'write',
+  ]),
+  ofReads('monotonic-reads', 'no node shows an older value after a newer one', monotonicReads, [
+    'read',
+    'write',
+  ]),
+  ofReads('linearizable', 'reads and writes of each key are linearizable', linearizable, [
+    'read',
+    'write',
+    'cas',
+  ]),
+  { name: 'convergence', claim: 'all nodes end with the same data', begin: observing(convergence) },
+  ...OF_BANK,
+];
+
+/** `recovery` judges every run; its claim only adds a budget. */
+export function adapterCheckersOf(claims: Claims): readonly Checker[] {
+  const outageMs = budgetOf(claims, 'availability');
+  return [
+    ...OF_DATA.filter(({ name }) => name in claims),
+    ...(outageMs === null ? [] : [availability(outageMs)]),
+    recovery(budgetOf(claims, 'recovery')),
+  ];
+}
+
+/** @param kinds each must succeed after the last fault */
+function ofReads(
+  name: string,
+  claim: string,
+  check: (observed: Observed) => Finding,
+  kinds: readonly Operation['f'][],
+): Checker {
+  const begin = observing((observed) => sometimes(check(observed), ...succeededLate(observed, kinds)));
+  return { name, claim, begin };
+}
