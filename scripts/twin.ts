@@ -8,7 +8,7 @@ import path from 'node:path';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { LatticeClient } from '../chaos/backends/client.ts';
+import { LatticeClient } from '../chaos/lattice/cluster/client.ts';
 import { poll } from '../chaos/core/util/poll.ts';
 import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
 import { emptyView, reduce, rootsOf } from '../dashboard/view.ts';

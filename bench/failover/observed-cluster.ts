@@ -1,6 +1,6 @@
 /** Five nodes of the lab, with a watch on each and a probe that writes to them. */
 import type { OpenOptions } from '../../chaos/backends/open.ts';
-import { openCluster, type Cluster } from '../../chaos/faults/cluster.ts';
+import { openCluster, type Cluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Backend } from '../../chaos/core/cluster.ts';
 import { newRunId } from '../nodes.ts';
 import { isSteady, Watches } from './watch.ts';

@@ -1,7 +1,7 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/faults/cluster.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { evidenceOf } from '../../chaos/core/fault.ts';
 import type { Fault } from '../../chaos/core/fault.ts';

@@ -2,8 +2,8 @@
  * Settled transfers of the ledger beside transfers as transactions on etcd, connected and in a partition, and the
  * restart of a ledger process. Each measure has fresh servers. README.md says how it measures.
  */
-import { isLinkedWithAll } from '../../chaos/backends/linked.ts';
-import { startProcessCluster } from '../../chaos/backends/processes/cluster.ts';
+import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
+import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { UsageError } from '../../sim/usage-error.ts';
 import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';

@@ -1,10 +1,10 @@
 /** Nodes in the lab's containers, cut apart by the lab's partition. */
-import { breakable } from '../../chaos/faults/cluster.ts';
+import { breakable } from '../../chaos/lattice/cluster/open.ts';
 import { split } from '../../chaos/core/grudges.ts';
 import { hold } from '../../chaos/core/nemesis/hold.ts';
-import { LatticeClient } from '../../chaos/backends/client.ts';
-import { startContainerCluster } from '../../chaos/backends/docker/lattice.ts';
-import type { LatticeNode } from '../../chaos/backends/docker/lattice-node.ts';
+import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { startContainerCluster } from '../../chaos/lattice/cluster/containers/cluster.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/containers/node.ts';
 import { newRunId } from '../nodes.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 

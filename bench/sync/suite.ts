@@ -4,10 +4,10 @@
  *
  * Time counts from the end of the partition, so it includes the time that the nodes need to reconnect.
  */
-import type { LatticeClient } from '../../chaos/backends/client.ts';
-import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
-import type { Demand } from '../../chaos/backends/processes/links.ts';
-import type { Lung } from '../../chaos/backends/site.ts';
+import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import type { Demand } from '../../chaos/lattice/cluster/processes/links.ts';
+import type { Lung } from '../../chaos/lattice/cluster/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { whole } from '../../sim/whole-number.ts';
 import { buildNode } from '../build.ts';

@@ -3,11 +3,11 @@ import axios from 'axios';
 import type { LieName } from '../../sim/lies/table.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { poll } from '../core/util/poll.ts';
-import type { ContainerSite } from '../backends/docker/lattice.ts';
+import type { ContainerSite } from '../lattice/cluster/containers/cluster.ts';
 import type { LabNode } from '../backends/lab-node.ts';
-import type { ProcessSite } from '../backends/processes/cluster.ts';
-import type { Guest } from '../backends/site.ts';
-import { TRIAL_KEYS } from '../backends/trial-keys.ts';
+import type { ProcessSite } from '../lattice/cluster/processes/cluster.ts';
+import type { Guest } from '../lattice/cluster/cluster.ts';
+import { TRIAL_KEYS } from '../lattice/cluster/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
 export const HONEST = 3;

@@ -3,9 +3,9 @@
  * second.
  */
 import type { ClusterOptions, LabBackend, Backend } from '../core/cluster.ts';
-import type { ContainerSite } from './docker/lattice.ts';
-import type { ProcessClusterOptions, ProcessSite } from './processes/cluster.ts';
-import type { SimulatedSite } from './simulated/cluster.ts';
+import type { ContainerSite } from '../lattice/cluster/containers/cluster.ts';
+import type { ProcessClusterOptions, ProcessSite } from '../lattice/cluster/processes/cluster.ts';
+import type { SimulatedSite } from '../lattice/cluster/simulated/cluster.ts';
 
 export type AnySite = ContainerSite | ProcessSite | SimulatedSite;
 
@@ -24,10 +24,10 @@ export async function openSite(
 ): Promise<AnySite> {
   switch (backend) {
     case 'containers':
-      return (await import('./docker/lattice.ts')).startContainerCluster(options);
+      return (await import('../lattice/cluster/containers/cluster.ts')).startContainerCluster(options);
     case 'processes':
-      return (await import('./processes/cluster.ts')).startProcessCluster(options);
+      return (await import('../lattice/cluster/processes/cluster.ts')).startProcessCluster(options);
     case 'simulated':
-      return (await import('./simulated/cluster.ts')).startSimulatedCluster({ seed: 0, ...options });
+      return (await import('../lattice/cluster/simulated/cluster.ts')).startSimulatedCluster({ seed: 0, ...options });
   }
 }

@@ -1,6 +1,6 @@
 /** Which of a target's ports are UDP, and which of its nodes have no network of their own. */
 import { isTcp } from '../core/util/port.ts';
-import type { Networks } from '../backends/site.ts';
+import type { Networks } from '../lattice/cluster/cluster.ts';
 import { networkOwnerOf } from './project.ts';
 import { nodeNameOf } from './target.ts';
 import type { Description } from './target.ts';

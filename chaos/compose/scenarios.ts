@@ -1,7 +1,7 @@
 /** The scenarios of a target file. Each makes all claims of its target, unless it names an exception. */
 import { BadFileError } from '../core/util/files.ts';
 import type { GateEntry } from '../core/target.ts';
-import { drawFaults } from '../core/scenario/draw.ts';
+import { drawFaults } from '../faults/draw.ts';
 import { propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { scheduled } from '../core/scenario/scheduled.ts';

@@ -1,5 +1,5 @@
 /**
- * A cluster as machines: nodes that can be started, stopped, killed and frozen. `Site` (../backends/site.ts) adds what
+ * A cluster as machines: nodes that can be started, stopped, killed and frozen. `Site` (../lattice/cluster/cluster.ts) adds what
  * runs on them.
  */
 import type { Time } from './util/time.ts';
@@ -86,7 +86,7 @@ export interface Death {
 }
 
 /**
- * What must be there before the nodes start, because a fault needs it; `preparationFor` (../faults/cluster.ts) derives
+ * What must be there before the nodes start, because a fault needs it; `preparationFor` (../lattice/cluster/open.ts) derives
  * it.
  */
 export interface Preparation {

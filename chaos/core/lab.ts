@@ -1,5 +1,5 @@
 /** What the nemesis and a driver work with, and what they report. */
-import type { Breakable } from '../faults/cluster.ts';
+import type { Breakable } from '../lattice/cluster/open.ts';
 import type { ClusterNode, Machines } from './cluster.ts';
 import type { Time } from './util/time.ts';
 import type { Evidence } from './fault.ts';

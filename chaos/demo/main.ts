@@ -10,8 +10,8 @@ import { figuresOf } from '../../dashboard/page/format.ts';
 import { buildPage } from '../../dashboard/build.ts';
 import type { PageFiles } from '../../dashboard/build.ts';
 import { NodeStartError } from '../core/cluster.ts';
-import type { Cluster } from '../faults/cluster.ts';
-import { breakable, openCluster } from '../faults/cluster.ts';
+import type { Cluster } from '../lattice/cluster/open.ts';
+import { breakable, openCluster } from '../lattice/cluster/open.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
@@ -81,7 +81,7 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
     }
     case 'compose': {
       // Loaded only here, so that a start without Docker does not wait for it.
-      const { adoptComposeCluster } = await import('../backends/docker/adopted.ts');
+      const { adoptComposeCluster } = await import('../lattice/cluster/containers/adopted.ts');
       const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
       const site = await adoptComposeCluster({ project: project === '' ? null : project, runId });
       return breakable(site);

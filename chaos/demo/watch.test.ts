@@ -6,7 +6,7 @@ import type { RoomEvent } from '../../dashboard/room/model.ts';
 import type { StatusSnapshot } from '../../dashboard/view.ts';
 import type { LatticeEvent, LinkState, LungName, SyncMode } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
-import type { Cluster } from '../faults/cluster.ts';
+import type { Cluster } from '../lattice/cluster/open.ts';
 import { poll } from '../core/util/poll.ts';
 import type { Clients } from './clients.ts';
 import { layoutOf } from './room/layout.ts';

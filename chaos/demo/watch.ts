@@ -10,7 +10,7 @@ import { readSse } from '../../dashboard/sse.ts';
 import type { ViewEvent } from '../../dashboard/view.ts';
 import type { LatticeEvent } from '../../node/protocol/events.ts';
 import type { ClusterNode } from '../core/cluster.ts';
-import type { Cluster } from '../faults/cluster.ts';
+import type { Cluster } from '../lattice/cluster/open.ts';
 import type { Clients } from './clients.ts';
 import { pauseBetween } from './pace.ts';
 import { pause } from './patience.ts';

@@ -1,15 +1,15 @@
 /**
- * What a kind of fault is. Each file in ./kinds holds one; ./registry.ts lists them. Everything that lists faults (the
+ * What a kind of fault is. Each file in . holds one; ./registry.ts lists them. Everything that lists faults (the
  * schema of a schedule, the trials, the doctor, docs/reference/faults.md, the checkers' excuses) reads it from here.
  */
 import type { z } from 'zod';
 import type { Fault } from '../core/fault.ts';
-import type { ContainerSite } from '../backends/docker/lattice.ts';
+import type { ContainerSite } from '../lattice/cluster/containers/cluster.ts';
 import type { Block } from '../backends/docker/nft.ts';
-import type { ProcessSite } from '../backends/processes/cluster.ts';
-import type { SimulatedSite } from '../backends/simulated/cluster.ts';
-import type { Equipment, Need, Site } from '../backends/site.ts';
-import type { Ruling } from './injectors/ruling.ts';
+import type { ProcessSite } from '../lattice/cluster/processes/cluster.ts';
+import type { SimulatedSite } from '../lattice/cluster/simulated/cluster.ts';
+import type { Equipment, Need, Site } from '../lattice/cluster/cluster.ts';
+import type { Ruling } from '../backends/docker/network/rule-plan.ts';
 
 export interface FaultKind<Schema extends z.ZodType<{ readonly kind: string }>> extends Breaking<
   z.infer<Schema>

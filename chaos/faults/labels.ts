@@ -6,7 +6,6 @@ export const FAULT_LABELS: Readonly<Record<string, string>> = {
   'both-cut': 'both lungs cut',
   loss: 'packet loss',
   latency: 'latency',
-  bandwidth: 'limited bandwidth',
   dns: 'no name resolution',
   kill: 'killed',
   stop: 'stopped',

@@ -1,5 +1,5 @@
 /** The network faults that the layout of a project rules out. All of it is known before the project starts. */
-import type { Networks } from '../backends/site.ts';
+import type { Networks } from '../lattice/cluster/cluster.ts';
 import { holdsGrudge } from '../core/grudges.ts';
 import { kindOf, namedBy } from './registry.ts';
 import type { FaultSpec } from './registry.ts';

@@ -1,37 +1,35 @@
 /**
  * All kinds of fault, and a fault as data: a `FaultSpec` is plain JSON that says what happens to whom, so that a
- * schedule can be written down, replayed and shrunk. A new kind is a file in ./kinds and a line here.
+ * schedule can be written down, replayed and shrunk. A new kind is a file in . and a line here.
  */
 import { z } from 'zod';
 import type { Preparation } from '../core/cluster.ts';
 import type { Breaking, Trial } from './kind.ts';
-import { bandwidth } from './kinds/bandwidth.ts';
-import { clock } from './kinds/clock.ts';
-import { corrupt } from './kinds/corrupt.ts';
-import { cpuHog } from './kinds/cpu-hog.ts';
-import { crash } from './kinds/crash.ts';
-import { diskFull } from './kinds/disk-full.ts';
-import { dns } from './kinds/dns.ts';
-import { freeze } from './kinds/freeze.ts';
-import { kill, stop } from './kinds/kill.ts';
-import { latency } from './kinds/latency.ts';
-import { liar } from './kinds/liar.ts';
-import { loss } from './kinds/loss.ts';
-import { newKey } from './kinds/new-key.ts';
-import { p2pPortTaken } from './kinds/p2p-port-taken.ts';
-import { partition } from './kinds/partition.ts';
-import { powerLoss } from './kinds/power-loss.ts';
-import { restartElsewhere } from './kinds/restart-elsewhere.ts';
-import { restart } from './kinds/restart.ts';
-import { scale } from './kinds/scale.ts';
-import { backup, restore, wipe } from './kinds/state.ts';
-import { upgrade } from './kinds/upgrade.ts';
+import { clock } from './clock.ts';
+import { corrupt } from './corrupt.ts';
+import { cpuHog } from './cpu-hog.ts';
+import { crash } from './crash.ts';
+import { diskFull } from './disk-full.ts';
+import { dns } from './dns.ts';
+import { freeze } from './freeze.ts';
+import { kill, stop } from './kill.ts';
+import { latency } from './latency.ts';
+import { liar } from '../lattice/faults/liar.ts';
+import { loss } from './loss.ts';
+import { newKey } from '../lattice/faults/new-key.ts';
+import { p2pPortTaken } from '../lattice/faults/p2p-port-taken.ts';
+import { partition } from './partition.ts';
+import { powerLoss } from './power-loss.ts';
+import { restartElsewhere } from './restart-elsewhere.ts';
+import { restart } from './restart.ts';
+import { scale } from '../lattice/faults/scale.ts';
+import { backup, restore, wipe } from './state.ts';
+import { upgrade } from '../lattice/faults/upgrade.ts';
 
 const REGISTRY = [
   partition,
   loss,
   latency,
-  bandwidth,
   kill,
   stop,
   crash,

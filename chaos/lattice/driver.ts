@@ -2,8 +2,8 @@
  * Drives the lattice through a run. It has recovered when every node is on P2P again, and shows a write that each
  * node took after the heal. The clients never pause, so roots are compared only at the end.
  */
-import { isLinkedWithAll } from '../backends/linked.ts';
-import type { LabCluster } from '../faults/cluster.ts';
+import { isLinkedWithAll } from './cluster/linked.ts';
+import type { LabCluster } from './cluster/open.ts';
 import { RECOVERY } from '../core/history/measures.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import type { Driver, FaultWatch, Injection } from '../core/driver.ts';

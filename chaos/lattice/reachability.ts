@@ -3,7 +3,7 @@
  * still travel. Checkers ask about the past; the driver asks about now, to know what to wait for.
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
-import type { Lung } from '../backends/site.ts';
+import type { Lung } from './cluster/cluster.ts';
 import {
   cutsLink,
   excuses,

@@ -1,6 +1,6 @@
 /** What the lattice's driver works with: the lab, a client for every node, and an observer of their status. */
-import { LatticeClient } from '../backends/client.ts';
-import type { LabCluster } from '../faults/cluster.ts';
+import { LatticeClient } from './cluster/client.ts';
+import type { LabCluster } from './cluster/open.ts';
 import { Serial } from '../core/util/serial.ts';
 import type { Lab } from '../core/lab.ts';
 import { Reachability } from './reachability.ts';

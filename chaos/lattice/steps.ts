@@ -2,7 +2,7 @@
  * Steps of every run. Each waits for one condition with a hard limit. Limits are generous, so that a timeout means a
  * broken node and not a slow machine; budgets judge how fast it was.
  */
-import { isLinkedWithAll } from '../backends/linked.ts';
+import { isLinkedWithAll } from './cluster/linked.ts';
 import { poll } from '../core/util/poll.ts';
 import { readFinal, untilExpired } from './final-reads.ts';
 import type { Payers } from './ledger/payers.ts';

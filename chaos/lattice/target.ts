@@ -1,7 +1,7 @@
 /** The lattice as a target of the lab. */
 import { nodeImageOf } from '../backends/docker/image.ts';
 import type { OpenOptions } from '../backends/open.ts';
-import { openLabCluster } from '../faults/cluster.ts';
+import { openLabCluster } from './cluster/open.ts';
 import { preparationFor } from '../faults/registry.ts';
 import { PromiseId } from '../core/util/promises.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';

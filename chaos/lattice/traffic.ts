@@ -4,7 +4,7 @@
  * others have that value.
  */
 import { createHash } from 'node:crypto';
-import { TRIAL_KEYS } from '../backends/trial-keys.ts';
+import { TRIAL_KEYS } from './cluster/trial-keys.ts';
 import type { LineOf } from '../core/history/line.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { poll } from '../core/util/poll.ts';

@@ -2,12 +2,12 @@
 import { readFile } from 'node:fs/promises';
 import net from 'node:net';
 import path from 'node:path';
-import { HTTP_PORT, P2P_PORT } from '../backends/ports.ts';
-import type { ContainerSite } from '../backends/docker/lattice.ts';
+import { HTTP_PORT, P2P_PORT } from './cluster/ports.ts';
+import type { ContainerSite } from './cluster/containers/cluster.ts';
 import type { AnySite } from '../backends/open.ts';
-import type { ProcessSite } from '../backends/processes/cluster.ts';
-import type { SimulatedSite } from '../backends/simulated/cluster.ts';
-import type { Lung } from '../backends/site.ts';
+import type { ProcessSite } from './cluster/processes/cluster.ts';
+import type { SimulatedSite } from './cluster/simulated/cluster.ts';
+import type { Lung } from './cluster/cluster.ts';
 import { flowsIn } from './capture.ts';
 
 /** What a node has sent to other nodes on one lung, without the headers of TCP and IP. */

@@ -2,7 +2,7 @@
 import path from 'node:path';
 import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
-import { LATTICE_SERVICE } from '../backends/ports.ts';
+import { LATTICE_SERVICE } from '../lattice/cluster/ports.ts';
 import { NODES_MAX } from '../faults/schema.ts';
 import { IS_PACKAGED } from '../core/util/program.ts';
 import { lattice } from '../lattice/target.ts';

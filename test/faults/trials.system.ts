@@ -5,9 +5,9 @@
 import { Lab, lattice } from 'aethel-chaos';
 import { connectEngine, removeRun } from '../../chaos/backends/docker/engine.ts';
 import { ensureFaultsImage } from '../../chaos/backends/docker/image.ts';
-import { FULLY_EQUIPPED } from '../../chaos/backends/site.ts';
-import { whyNot } from '../../chaos/faults/cluster.ts';
-import { diagnoseContainers, diagnoseProcesses } from '../../chaos/faults/diagnosis.ts';
+import { FULLY_EQUIPPED } from '../../chaos/lattice/cluster/cluster.ts';
+import { whyNot } from '../../chaos/lattice/cluster/open.ts';
+import { diagnoseContainers, diagnoseProcesses } from '../../chaos/backends/docker/diagnosis.ts';
 import { trialsFor } from '../../chaos/faults/registry.ts';
 import type { FaultSpec } from '../../chaos/faults/registry.ts';
 import { poll } from '../../chaos/core/util/poll.ts';

@@ -1,7 +1,7 @@
 /** The ledger's processes on real nodes: their API, their commands, and what they do when a node fails. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openCluster, type Cluster } from '../../chaos/faults/cluster.ts';
+import { openCluster, type Cluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { Ledger, TWO_SITES, type LedgerProcess } from '../../chaos/lattice/ledger/sites.ts';
 import { LatticeClient, type Json } from '../../client/index.ts';

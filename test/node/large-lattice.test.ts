@@ -1,5 +1,5 @@
 /** Bounded views on real processes: twelve nodes that are told to leave the full mesh above nine (ADR 67). */
-import { isLinkedWithAll } from '../../chaos/backends/linked.ts';
+import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
 import { ofMembers } from '../../node/cli/doctor.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';

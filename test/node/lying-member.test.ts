@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Arena, HONEST } from '../../chaos/adversaries/arena.ts';
 import { fight } from '../../chaos/adversaries/fight.ts';
 import { ADVERSARIES } from '../../chaos/adversaries/table.ts';
-import { startProcessCluster } from '../../chaos/backends/processes/cluster.ts';
+import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';

@@ -1,6 +1,6 @@
 /** Signed notes of a real node: what they say is true, and an honest node never contradicts itself. */
-import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
-import { LatticeClient } from '../../chaos/backends/client.ts';
+import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { LogResponse, StateResponse } from '../../node/http/schemas.ts';
 import { doContradict, claimOfNote } from '../../node/protocol/state/log/contradiction.ts';
 import { readStateNote, type StateNote } from '../../node/protocol/state/proof/state-note.ts';

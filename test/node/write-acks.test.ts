@@ -1,6 +1,6 @@
 /** `w=`: how many members have a write on disk before it is answered, on real processes. */
-import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
-import { LatticeClient } from '../../chaos/backends/client.ts';
+import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
 

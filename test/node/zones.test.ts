@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { startProcessCluster, type ProcessSite } from '../../chaos/backends/processes/cluster.ts';
+import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { LatticeClient } from '../../client/index.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { keyUrl, talk } from '../support/talk.ts';

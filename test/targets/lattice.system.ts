@@ -1,8 +1,8 @@
 /** The slots and the restart policy of docker-compose.yml must not mislead the lab. */
-import { LatticeClient } from '../../chaos/backends/client.ts';
-import type { LatticeNode } from '../../chaos/backends/docker/lattice-node.ts';
-import { startContainerCluster } from '../../chaos/backends/docker/lattice.ts';
-import type { ContainerSite } from '../../chaos/backends/docker/lattice.ts';
+import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/containers/node.ts';
+import { startContainerCluster } from '../../chaos/lattice/cluster/containers/cluster.ts';
+import type { ContainerSite } from '../../chaos/lattice/cluster/containers/cluster.ts';
 import type { ClusterOptions, Death } from '../../chaos/core/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { newRunId } from '../../chaos/core/run/run-directory.ts';

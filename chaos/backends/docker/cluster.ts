@@ -12,7 +12,7 @@ import { errorMessage } from '../../core/util/error-message.ts';
 import { BadFileError } from '../../core/util/files.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 import { Reaper } from '../reaper.ts';
-import type { Equipment } from '../site.ts';
+import type { Equipment } from '../../lattice/cluster/cluster.ts';
 import { compose, composeError, writeComposeFile } from './compose.ts';
 import { Disks } from './disks.ts';
 import { NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';

@@ -2,9 +2,9 @@ import net from 'node:net';
 import { once } from 'node:events';
 import { poll } from '../../core/util/poll.ts';
 import { TcpProxy } from './proxy.ts';
-import { strainOf } from '../../faults/kinds/partition.ts';
-import { LinkFault } from '../../faults/injectors/links.ts';
-import { Links } from './links.ts';
+import { strainOf } from '../../faults/partition.ts';
+import { LinkFault } from '../../lattice/cluster/processes/network.ts';
+import { Links } from '../../lattice/cluster/processes/links.ts';
 import { oneWay, isolate } from '../../core/grudges.ts';
 import type { Grudges } from '../../faults/schema.ts';
 

@@ -1,10 +1,10 @@
 import { CheckerSet } from '../checker.ts';
 import { limits } from '../limits.ts';
 import { honestRoot } from '../../lattice/checkers/honest-root.ts';
-import { startSimulatedCluster } from '../../backends/simulated/cluster.ts';
+import { startSimulatedCluster } from '../../lattice/cluster/simulated/cluster.ts';
 import { NodeStartError } from '../cluster.ts';
-import { breakable } from '../../faults/cluster.ts';
-import type { LabCluster } from '../../faults/cluster.ts';
+import { breakable } from '../../lattice/cluster/open.ts';
+import type { LabCluster } from '../../lattice/cluster/open.ts';
 import type { Evidence, Fault } from '../fault.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { isolate } from '../grudges.ts';

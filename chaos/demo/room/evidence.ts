@@ -8,7 +8,7 @@ import path from 'node:path';
 import type { RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
 import { faultsInForce } from '../../../dashboard/room/reduce.ts';
 import type { StateResponse } from '../../../node/http/schemas.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import type { Ledger } from '../../lattice/ledger/sites.ts';
 import type { Clients } from '../clients.ts';
 import { auditLedger } from './audit.ts';

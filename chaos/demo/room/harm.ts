@@ -5,7 +5,7 @@
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { CutLung, FaultDeed, FaultView, RoomEvent } from '../../../dashboard/room/model.ts';
 import type { ClusterNode } from '../../core/cluster.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import { isCut, split } from '../../core/grudges.ts';
 import type { Evidence, Fault } from '../../core/fault.ts';
 import type { FaultSpec } from '../../faults/registry.ts';

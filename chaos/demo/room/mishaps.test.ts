@@ -1,7 +1,7 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
 import type { RoomEvent, TourStepName } from '../../../dashboard/room/model.ts';
 import { emptyRoom, faultsInForce } from '../../../dashboard/room/reduce.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { Harm } from './harm.ts';
 import { layoutOf } from './layout.ts';

@@ -1,7 +1,7 @@
 /** Starts the ledger and the control room on a running cluster, and keeps them open until the signal. */
 import { randomBytes } from 'node:crypto';
 import type { PageFiles } from '../../../dashboard/build.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import type { Death } from '../../core/cluster.ts';
 import { Ledger } from '../../lattice/ledger/sites.ts';
 import type { DemoWords } from '../demo-words.ts';

@@ -5,7 +5,7 @@
  */
 import type { FaultDeed, FaultView, Recovery, RoomEvent } from '../../../dashboard/room/model.ts';
 import type { ClusterNode } from '../../core/cluster.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import type { Clients } from '../clients.ts';
 import { pauseBetween } from '../pace.ts';
 import { pause } from '../patience.ts';

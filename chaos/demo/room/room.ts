@@ -9,7 +9,7 @@ import type { ConflictView, Layout, RoomEvent, RoomView } from '../../../dashboa
 import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
 import type { StatusSnapshot } from '../../../dashboard/view.ts';
 import type { ClusterNode } from '../../core/cluster.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import type { EntryResponse } from '../../../node/http/schemas.ts';
 import type { Ledger } from '../../lattice/ledger/sites.ts';
 import { Clients } from '../clients.ts';

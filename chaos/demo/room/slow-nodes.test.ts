@@ -1,8 +1,8 @@
 /** The room's commands on a slow machine. The nodes are stand-ins, and the time is virtual. */
 import type { ConflictView } from '../../../dashboard/room/model.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import { MACHINE_TIME } from '../../core/util/time.ts';
-import type { LatticeClient } from '../../backends/client.ts';
+import type { LatticeClient } from '../../lattice/cluster/client.ts';
 import { Clients } from '../clients.ts';
 import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';

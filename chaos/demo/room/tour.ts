@@ -16,7 +16,7 @@ import type {
   TourView,
 } from '../../../dashboard/room/model.ts';
 import { groupsOf } from '../../../dashboard/room/groups.ts';
-import type { Cluster } from '../../faults/cluster.ts';
+import type { Cluster } from '../../lattice/cluster/open.ts';
 import { pause, until } from '../patience.ts';
 import type { Audit } from './audit.ts';
 import type { Harm } from './harm.ts';

@@ -13,7 +13,7 @@ import {
 import type { Signer } from '../../../node/protocol/state/signature.ts';
 import { Liar, type LiarModules } from '../../../sim/liar.ts';
 import { LIES, type LieName } from '../../../sim/lies/table.ts';
-import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
+import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 
 /** Minimum time between two gossip messages with records, ms. */
 const SPREAD_EVERY_MS = 100;

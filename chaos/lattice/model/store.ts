@@ -4,7 +4,7 @@
  * recorded only after it has begun.
  */
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
+import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import type { Violation } from '../../core/checker.ts';
 import { FaultWindows } from '../checkers/windows.ts';
 import type { FinalEntry, Found, HistoryLine, LineOf } from '../../core/history/line.ts';

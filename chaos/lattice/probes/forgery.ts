@@ -3,7 +3,7 @@
  * the same commits, one after the other (sim/lies/commits.ts). The genuine ones are the control.
  */
 import { KeysResponse } from '../../../node/http/schemas.ts';
-import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
+import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import { poll } from '../../core/util/poll.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';

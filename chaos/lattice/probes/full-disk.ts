@@ -1,5 +1,5 @@
 /** P9: a node whose disk is full refuses writes. It does not acknowledge more than its files can hold. */
-import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
+import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
 

@@ -3,7 +3,7 @@
  * repeated with the right secret, as a control: a node that turns everybody away proves nothing.
  */
 import { randomBytes } from 'node:crypto';
-import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
+import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import type { Play } from '../steps.ts';
 import { clusterKeyOf, dial } from '../wire.ts';
 import type { Member } from '../workloads/member.ts';

@@ -5,7 +5,7 @@
  * @see https://github.com/basho/riak_kv/issues/679
  */
 import { EntryResponse } from '../../../node/http/schemas.ts';
-import { TRIAL_KEYS } from '../../backends/trial-keys.ts';
+import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import { poll } from '../../core/util/poll.ts';
 import type { Play } from '../steps.ts';
 import type { Member } from '../workloads/member.ts';

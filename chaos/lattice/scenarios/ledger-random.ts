@@ -1,7 +1,7 @@
 /** Random faults under the ledger's clients. Every second round is one that aims at the ledger. */
 import { split } from '../../core/grudges.ts';
 import { oneOf } from '../../core/util/seeded.ts';
-import { drawFaults } from '../../core/scenario/draw.ts';
+import { drawFaults } from '../../faults/draw.ts';
 import { scheduled } from '../../core/scenario/scheduled.ts';
 import type { Cast, Planned } from '../../core/scenario/scheduled.ts';
 import { TWO_SITES } from '../ledger/sites.ts';

@@ -1,5 +1,5 @@
 /** Random faults drawn from a seed, for any duration, under many writes. */
-import { drawFaults } from '../../core/scenario/draw.ts';
+import { drawFaults } from '../../faults/draw.ts';
 import { scheduled } from '../../core/scenario/scheduled.ts';
 
 export const random = scheduled({

@@ -1,6 +1,6 @@
 /** Writes that every node must refuse (P7). Most would replace the value of a key, if they were accepted. */
-import { NodeUnreachableError } from '../../backends/client.ts';
-import type { HttpCalls, RawRequest } from '../../backends/client.ts';
+import { NodeUnreachableError } from '../cluster/client.ts';
+import type { HttpCalls, RawRequest } from '../cluster/client.ts';
 import { Problem } from '../../../node/http/schemas.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';

@@ -1,5 +1,5 @@
 /** A node, and the lab's client for it. */
-import type { NodeClient } from '../../backends/client.ts';
+import type { NodeClient } from '../cluster/client.ts';
 import type { ClusterNode } from '../../core/cluster.ts';
 
 export interface Member {

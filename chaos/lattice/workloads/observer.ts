@@ -3,7 +3,7 @@
  */
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { StatusResponse } from '../../../node/http/schemas.ts';
-import type { NodeClient } from '../../backends/client.ts';
+import type { NodeClient } from '../cluster/client.ts';
 import type { Time } from '../../core/util/time.ts';
 import type { History } from '../../core/history/history.ts';
 import type { Member } from './member.ts';

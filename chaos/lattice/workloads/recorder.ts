@@ -1,8 +1,8 @@
 /** Performs operations with the public client, and records each one when it starts and when its outcome is known. */
 import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
 import type { PutOptions, Range } from '../../../client/index.ts';
-import { NodeUnreachableError } from '../../backends/client.ts';
-import type { FoundEntry, Store } from '../../backends/client.ts';
+import { NodeUnreachableError } from '../cluster/client.ts';
+import type { FoundEntry, Store } from '../cluster/client.ts';
 import type { Happening, History } from '../../core/history/history.ts';
 import type { Found } from '../../core/history/line.ts';
 import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';

@@ -1,6 +1,6 @@
 /** A target of one node that needs no container engine. */
-import { FULLY_EQUIPPED } from '../../../chaos/backends/site.ts';
-import { breakable } from '../../../chaos/faults/cluster.ts';
+import { FULLY_EQUIPPED } from '../../../chaos/lattice/cluster/cluster.ts';
+import { breakable } from '../../../chaos/lattice/cluster/open.ts';
 import { scheduled } from '../../../chaos/core/scenario/scheduled.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
 import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts';

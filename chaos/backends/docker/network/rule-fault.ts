@@ -1,0 +1,198 @@
+/**
+ * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. The evidence is the table
+ * as read back, the kernel's counters, and the matrix of probes before, during and after.
+ */
+import { evidenceOf } from '../../../core/fault.ts';
+import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../../core/fault.ts';
+import { poll } from '../../../core/util/poll.ts';
+import { addressesOf, Lives, portsAt } from '../network-rules.ts';
+import type { NetworkRules, RuledNode, Standing } from '../network-rules.ts';
+import { ruleCountOf } from '../nft.ts';
+import type { Block, Pair } from '../nft.ts';
+import type { Port } from '../../../core/util/port.ts';
+import type { ContainerWay } from '../../../faults/kind.ts';
+import { coversPort } from '../../../faults/schema.ts';
+import type { OnPorts } from '../../../faults/schema.ts';
+import { OWN_TRAFFIC } from './rule-plan.ts';
+import type { Counted, Ruling } from './rule-plan.ts';
+
+/** Implements a kind of fault with nftables rules. */
+export function byRules<Spec>(
+  way: Pick<Required<ContainerWay<Spec>>, 'by' | 'rules'> & Pick<ContainerWay<Spec>, 'anyProject' | 'tries'>,
+): ContainerWay<Spec> {
+  return { ...way, make: (spec, site) => new RuleFault(way.rules(spec, site.equipment), site.rules) };
+}
+
+class RuleFault implements Fault {
+  readonly name: string;
+  readonly means: string;
+  readonly #ruling: Ruling;
+  readonly #rules: NetworkRules;
+  #before: readonly Check[] = [];
+  /** the nodes or pairs whose own traffic was counted, before any probe of the lab; null: not checked yet */
+  #own: ReadonlySet<string> | null = null;
+  #ownTraffic: readonly Check[] | null = null;
+  /** of the nodes that ran, and were not frozen, at the injection */
+  #lives = new Lives([]);
+  /** the counts at the last check, kept because deleting a table deletes its counters */
+  #last = { count: 0, bytes: 0 };
+
+  constructor(ruling: Ruling, rules: NetworkRules) {
+    this.name = ruling.kind;
+    this.means = `nftables: ${ruling.means}, on a lease that the kernel ends`;
+    this.#ruling = ruling;
+    this.#rules = rules;
+  }
+
+  async inject(options: EvidenceOptions = {}): Promise<Injected> {
+    await this.#rules.awaitRestarts();
+    this.#before = await this.#look('before', options);
+    this.#lives = new Lives(this.#rules.running.filter(({ state }) => state === 'running'));
+    return this.#rules.enforce(this.#ruling);
+  }
+
+  async lift(): Promise<number> {
+    return this.#rules.withdraw(this.#ruling);
+  }
+
+  async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
+    // Count before probing, or the lab's own packets would pass for the project's.
+    this.#ownTraffic ??= await this.#checkOwnTraffic();
+    let standings = await this.#rules.read(this.#ruling);
+    const checks: Check[] = [
+      ...this.#before,
+      ...this.#ownTraffic,
+      ...standings.map(inForce),
+      ...this.#rules.historyOf(this.#ruling),
+    ];
+    if (standings.length === 0)
+      checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
+    let counted = this.#counted(standings);
+    this.#own ??= new Set(counted.filter(({ holds }) => holds).map(keyOf));
+    const own = this.#own;
+    checks.push(...((await this.#ruling.measured?.(this.#rules, standings)) ?? []));
+    if (counted.some(({ holds }) => !holds)) {
+      // Nodes may send nothing over an idle lung for ten seconds, and nodes that were down send little.
+      await this.#dial(counted);
+      standings = await this.#rules.read(this.#ruling);
+      counted = this.#counted(standings);
+    }
+    for (const check of counted) {
+      const { claim, holds } = check;
+      checks.push({ claim: own.has(keyOf(check)) ? claim : `${claim} (only the lab's probes)`, holds });
+    }
+    checks.push(...(await this.#look('during', options)));
+    this.#last = {
+      count: standings.reduce((all, { stopped }) => all + stopped.packets, 0),
+      bytes: standings.reduce((all, { stopped }) => all + stopped.bytes, 0),
+    };
+    return evidenceOf(checks, this.#last);
+  }
+
+  async heal(options: EvidenceOptions = {}): Promise<Evidence> {
+    await this.lift();
+    await this.#rules.awaitRestarts();
+    const checks: Check[] = [
+      { claim: 'no namespace has the rules any more', holds: true },
+      ...((await this.#ruling.healed?.(this.#rules)) ?? []),
+    ];
+    checks.push(...(await this.#look('after', options)));
+    return evidenceOf(checks, this.#last);
+  }
+
+  /** The lab's probes may stand in only if the ports may be idle, or if other faults have silenced all links. */
+  async #checkOwnTraffic(): Promise<readonly Check[]> {
+    const [ruling, rules] = [this.#ruling, this.#rules];
+    const { traffic } = ruling;
+    if (traffic === undefined) return [];
+    const count = async (): Promise<number | 'excused' | null> => {
+      const standings = await rules.read(ruling);
+      const hits = standings.reduce((sum, standing) => sum + traffic.hitsAt(standing), 0);
+      if (hits > 0) return hits;
+      const awake = rules.running.filter((node) => node.state === 'running' && this.#lives.continues(node));
+      const isDue = awake.some((a) =>
+        awake.some((b) => a !== b && traffic.isBetween(a, b) && !rules.wasCutByAnother(ruling, a, b)),
+      );
+      return isDue || this.#counted(standings).length === 0 ? null : 'excused';
+    };
+    const hits = (await poll(count, OWN_TRAFFIC)) ?? 0;
+    return hits === 'excused'
+      ? []
+      : [{ claim: `the fault hit the target's own traffic ${hits} times`, holds: hits > 0 }];
+  }
+
+  #counted(standings: readonly Standing[]): readonly Counted[] {
+    return this.#ruling.counted?.(this.#rules, standings) ?? [];
+  }
+
+  async #dial(counted: readonly Counted[]): Promise<void> {
+    const quiet = counted.filter(({ holds }) => !holds).flatMap(({ of }) => of);
+    for (let i = 0; i < (this.#ruling.dials ?? 0); i += 1) await this.#rules.dial(quiet);
+  }
+
+  async #look(when: 'before' | 'during' | 'after', { probes }: EvidenceOptions): Promise<readonly Check[]> {
+    const found = probes === false ? null : await this.#rules.matrix();
+    return found === null ? [] : [{ ...found, claim: `${when}: ${found.claim}` }];
+  }
+}
+
+/** The ports that the fault covers, of those on which these nodes listen. */
+export function portsOf(spec: OnPorts, ...nodes: readonly RuledNode[]): readonly Port[] {
+  return [...new Set(nodes.flatMap(portsAt).flatMap(([role, port]) => (coversPort(spec, role) ? port : [])))];
+}
+
+/** Whether the two share a network, and the fault covers more than idle ports. */
+export function isBusy(spec: OnPorts, a: RuledNode, b: RuledNode): boolean {
+  const isIdle = spec.ports?.every((role) => a.idlePorts?.includes(role) === true) ?? false;
+  return !isIdle && addressesOf(a, b).length > 0;
+}
+
+export function portsInWords({ ports }: OnPorts): string {
+  return ports === undefined ? 'all ports' : `the ports ${ports.join(' and ')}`;
+}
+
+/** The address and port pairs that match traffic between this node and the others. */
+export function pairsWith(
+  node: RuledNode,
+  running: readonly RuledNode[],
+  portsWith: (other: RuledNode) => readonly Port[],
+): readonly Pair[] {
+  return running
+    .filter((other) => other !== node)
+    .flatMap((other) =>
+      addressesOf(other, node).flatMap((peer) => portsWith(other).map((port) => ({ peer, port }))),
+    );
+}
+
+function keyOf({ of }: Counted): string {
+  return of.join(' ');
+}
+
+/** Checks that the kernel has the rendered rules, and that they cover every peer that they must cover now. */
+function inForce({ node, block, rendered, listing }: Standing): Check {
+  const has = listing === null ? '' : namesOf(listing.pairs);
+  const present = new Set(has.split(' '));
+  return {
+    claim: `${node.name}: the rules are loaded as rendered`,
+    holds:
+      listing !== null &&
+      rendered !== null &&
+      listing.leaseSeconds > 0 &&
+      has === pairsOf(rendered) &&
+      pairsOf(block ?? rendered)
+        .split(' ')
+        .every((pair) => present.has(pair)) &&
+      listing.chains.get(rendered.kind === 'delay' ? 'detour' : 'input')?.length === ruleCountOf(rendered),
+  };
+}
+
+function pairsOf(block: Block): string {
+  return block.kind === 'dns' ? '' : namesOf(block.pairs);
+}
+
+function namesOf(pairs: readonly Pair[]): string {
+  return pairs
+    .map(({ peer, port }) => `${peer}:${port}`)
+    .toSorted()
+    .join(' ');
+}

@@ -1,0 +1,88 @@
+/**
+ * A fault of a node's whole process. The evidence is what the engine or the operating system reports, and how the
+ * node's port reacts: that of a killed process refuses connections, that of a frozen one accepts them but is silent.
+ */
+import { ANSWER_LIMIT_MS } from '../../lattice/cluster/ask-node.ts';
+import type { Answer, Process, ProcessStatus } from '../../backends/lab-node.ts';
+import { evidenceOf, FaultError } from '../../core/fault.ts';
+import type { Check, Fault } from '../../core/fault.ts';
+import { poll } from '../../core/util/poll.ts';
+import { onEach } from './together.ts';
+
+/** Times are ms since the epoch. */
+export interface ProcessSteps<Node extends Process = Process> {
+  readonly kind: string;
+  /** describes the action; the node's name is appended */
+  readonly means: string;
+  /** @returns when it began */
+  inject(node: Node): Promise<number>;
+  /** @returns since when the node runs again */
+  heal(node: Node): Promise<number>;
+  /** @param before as it was before the fault */
+  check(name: string, now: ProcessStatus, before: ProcessStatus): Check;
+  /** How its port must react meanwhile. @param limitMs default: as long as a busy node may take to answer */
+  readonly port?: { readonly wanted: Answer; readonly limitMs?: number };
+}
+
+/**
+ * On an overloaded machine, a restarted node took over 10 s to accept a new connection. This only proves that the fault
+ * is gone; the checkers judge how long clients waited.
+ */
+const RETURN = { everyMs: 50, budgetMs: 30_000 };
+const NOTHING_COUNTED = { count: 0, bytes: 0 };
+const PORT_CLAIMS = {
+  refused: 'its port is closed',
+  silent: 'its port accepts connections, but never answers',
+  answered: 'a request is answered',
+} as const;
+
+/** Applies the same fault to all named nodes at once. */
+export function onProcesses<Node extends Process>(
+  names: readonly string[],
+  nodes: readonly Node[],
+  steps: ProcessSteps<Node>,
+): Fault {
+  return onEach(names, nodes, (node) => processFault(node, steps));
+}
+
+function processFault<Node extends Process>(node: Node, steps: ProcessSteps<Node>): Fault {
+  const { name } = node;
+  const means = `${steps.means} ${name}`;
+  let before: ProcessStatus = { state: 'stopped', life: null };
+  let runsSince: number | null = null;
+  const lift = async (): Promise<number> => (runsSince ??= await steps.heal(node));
+  return {
+    name: steps.kind,
+    means,
+    inject: async () => {
+      await node.awaitRestart?.();
+      before = await node.status();
+      if (before.state !== 'running')
+        throw new FaultError(`${name} is ${before.state}: a ${steps.kind} would prove nothing`);
+      runsSince = null;
+      const beganAt = await steps.inject(node);
+      return { beganAt, completeAt: Date.now() };
+    },
+    evidence: async () => {
+      const checks = [steps.check(name, await node.status(), before)];
+      const { wanted, limitMs = ANSWER_LIMIT_MS } = steps.port ?? {};
+      const answer = wanted === undefined ? null : await node.ask(limitMs);
+      if (wanted !== undefined && answer !== null)
+        checks.push({ claim: `${name}: ${PORT_CLAIMS[wanted]} (${answer})`, holds: answer === wanted });
+      return evidenceOf(checks, NOTHING_COUNTED);
+    },
+    lift,
+    heal: async () => {
+      await lift();
+      await node.awaitRestart?.();
+      // A node that was frozen first has to process what arrived meanwhile.
+      const answer = await poll(async () => {
+        if ((await node.status()).state !== 'running') return null;
+        const said = (await node.ask(ANSWER_LIMIT_MS)) ?? 'unasked';
+        return said === 'answered' || said === 'unasked' ? said : null;
+      }, RETURN);
+      const claim = answer === 'unasked' ? `${name} runs again` : `${name} answers again`;
+      return evidenceOf([{ claim, holds: answer !== null }], NOTHING_COUNTED);
+    },
+  };
+}

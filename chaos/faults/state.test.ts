@@ -1,0 +1,74 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { newDirectory } from '../../test/support/directory.ts';
+import type { ProcessSite } from '../lattice/cluster/processes/cluster.ts';
+import { NodeStartError } from '../core/cluster.ts';
+import type { Fault } from '../core/fault.ts';
+import { StepFault } from './parts/steps.ts';
+import { kindOf } from './registry.ts';
+import type { FaultSpec } from './registry.ts';
+
+let file = '';
+
+beforeEach(() => {
+  file = path.join(newDirectory(), 'store', 'data');
+  mkdirSync(path.dirname(file));
+  writeFileSync(file, 'old');
+});
+
+it('restores the state that the backup saw', async () => {
+  expect(await isProven('backup')).toBe(true);
+  writeFileSync(file, 'new');
+  writeFileSync(`${file}.later`, 'new');
+  expect(await isProven('restore')).toBe(true);
+  expect(readFileSync(file, 'utf8')).toBe('old');
+  expect(() => readFileSync(`${file}.later`)).toThrow('ENOENT');
+});
+
+it('does not prove a restore without a backup, or one that loses nothing', async () => {
+  expect(await isProven('restore')).toBe(false);
+  expect(readFileSync(file, 'utf8')).toBe('old');
+  await isProven('backup');
+  expect(await isProven('restore')).toBe(false);
+});
+
+it('proves a wipe only if there was state', async () => {
+  expect(await isProven('wipe')).toBe(true);
+  expect(() => readFileSync(file)).toThrow('ENOENT');
+  expect(await isProven('wipe')).toBe(false);
+});
+
+it.each(['torn', 'flipped'] as const)('gives a %s file back only to a node that refuses it', async (how) => {
+  const spec = { kind: 'corrupt', nodes: ['a'], how, seed: 1 } as const;
+  const picky = faultOf(spec, () => {
+    if (readFileSync(file, 'utf8') !== 'old') throw new NodeStartError('a', 'damaged', '');
+  });
+  await picky.inject();
+  expect(await picky.evidence()).toMatchObject({ ok: true });
+  expect(await picky.heal()).toMatchObject({
+    checks: [{ claim: expect.stringContaining('refused to start') }],
+  });
+  const careless = faultOf(spec);
+  await careless.inject();
+  expect(await careless.heal()).toMatchObject({ checks: [] });
+  expect(readFileSync(file, 'utf8')).not.toBe('old');
+});
+
+async function isProven(kind: 'wipe' | 'backup' | 'restore'): Promise<boolean> {
+  const fault = faultOf({ kind, nodes: ['a'] });
+  await fault.inject();
+  return (await fault.evidence()).ok;
+}
+
+/** @param start what the node does when it is started again */
+function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
+  const cwd = path.dirname(path.dirname(file));
+  const onState = async (script: string) => String(execFileSync('bash', ['-ec', script], { cwd })).trim();
+  const site = { nodes: [{ name: 'a', onState }] } as unknown as ProcessSite;
+  const way = kindOf(spec).backends.processes;
+  if (typeof way === 'string') throw new Error('unsupported');
+  const none = async () => [];
+  const steps = { inject: async () => undefined, lift: async () => start(), inForce: none, healed: none };
+  return way.make(spec, site, () => new StepFault({ name: '', means: '', ...steps }));
+}

@@ -1,0 +1,78 @@
+/** Single requests that a fault sends to a node, each over its own connection. */
+import http from 'node:http';
+import { LatticeClient } from './client.ts';
+import type { Answer } from '../../backends/lab-node.ts';
+import { TRIAL_KEYS } from './trial-keys.ts';
+
+const TIMEOUT_MS = 3_000;
+/** Enough keys that large values under them exceed the free space of any store. */
+const KEYS = 200;
+let count = 0;
+
+interface Asked {
+  readonly url: string;
+  readonly apiToken: string | null;
+}
+
+/** A healthy node may take this long to answer if the machine is busy. */
+export const ANSWER_LIMIT_MS = 5_000;
+
+/** A node that starts on a busy machine answers after seconds. */
+export const START_ANSWER_LIMIT_MS = 20_000;
+
+/** @returns whether the node at this address answers `/health` */
+export async function answers(url: string): Promise<boolean> {
+  return (await ask(url, ANSWER_LIMIT_MS)) === 'answered';
+}
+
+export async function ask(url: string, limitMs: number): Promise<Answer> {
+  return new Promise((resolve) => {
+    let connected = false;
+    const request = http.get(`${url}/health`, { agent: false, timeout: limitMs }, (response) => {
+      response.resume();
+      resolve('answered');
+    });
+    request.once('socket', (socket) => socket.once('connect', () => (connected = true)));
+    request.once('timeout', () => request.destroy());
+    request.once('error', () => resolve(connected ? 'silent' : 'refused'));
+  });
+}
+
+/** Its current time; null if it does not answer */
+export async function timeOf(node: Asked): Promise<number | null> {
+  return asking(node, (client) => client.time()).catch(() => null);
+}
+
+/** The slot of the shared volume that holds its state; null: it has a directory of its own. */
+export async function slotOf({ url, apiToken }: Asked): Promise<number | null> {
+  const response = await fetch(`${url}/api/lattice/p2p/status`, {
+    headers: apiToken === null ? {} : { authorization: `Bearer ${apiToken}` },
+    signal: AbortSignal.timeout(START_ANSWER_LIMIT_MS),
+  });
+  return ((await response.json()) as { readonly slot?: number | null }).slot ?? null;
+}
+
+/** @param characters how large the value is */
+export async function tryWriteTo(
+  node: Asked,
+  characters: number,
+): Promise<{ readonly taken: boolean; readonly said: string }> {
+  count += 1;
+  const key = `${TRIAL_KEYS}${count % KEYS}`;
+  const result = await asking(node, (client) => client.put(key, 'x'.repeat(characters)));
+  return result.outcome === 'ok'
+    ? { taken: true, said: 'taken' }
+    : { taken: false, said: `${result.outcome}: ${result.reason}` };
+}
+
+async function asking<T>(
+  { url, apiToken }: Asked,
+  question: (client: LatticeClient) => Promise<T>,
+): Promise<T> {
+  const client = new LatticeClient(() => url, apiToken, { timeoutMs: TIMEOUT_MS });
+  try {
+    return await question(client);
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,252 @@
+/** The lattice on Docker: the repository's own docker-compose.yml, scaled, under a project name of the lab. */
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { Wait } from 'testcontainers';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { parse } from 'yaml';
+import { NodeStartError } from '../../../core/cluster.ts';
+import type { ClusterOptions } from '../../../core/cluster.ts';
+import { FaultError } from '../../../core/fault.ts';
+import { BadFileError } from '../../../core/util/files.ts';
+import { Serial } from '../../../core/util/serial.ts';
+import { allOrFirstError } from '../../../core/util/settle.ts';
+import { clockEnvironment } from '../../../backends/lab-node.ts';
+import { LATTICE_SERVICE } from '../ports.ts';
+import { FULLY_EQUIPPED } from '../cluster.ts';
+import type { Equipment, Guest, KeyStep, Site } from '../cluster.ts';
+import { cloneContainer } from '../../../backends/docker/clone.ts';
+import type { Changes } from '../../../backends/docker/clone.ts';
+import { ComposeCluster } from '../../../backends/docker/cluster.ts';
+import type { Replica } from '../../../backends/docker/cluster.ts';
+import { connectEngine, labelsOf, NUMBER_LABEL, runToEnd } from '../../../backends/docker/engine.ts';
+import type { Inspection } from '../../../backends/docker/engine.ts';
+import {
+  CHECKOUT,
+  ensureFaultsImage,
+  ensureGuestImage,
+  ensureNodeImage,
+  guestImageOf,
+  nodeImageOf,
+  requireOtherImage,
+} from '../../../backends/docker/image.ts';
+import { LatticeNode, STATE_ROOT } from './node.ts';
+import { CLOCK_LIBRARY, CLOCKS_DIRECTORY, lendClocks } from '../../../backends/docker/lend-clocks.ts';
+
+/** Larger clusters grow in waves. When fifty nodes started together on a busy machine, one did not answer in time. */
+const AT_ONCE_MAX = 20;
+const WAVE = 5;
+/** The engine would run the first health check only after five seconds. */
+const EARLY_CHECKS = { start_period: '60s', start_interval: '500ms' };
+/** Its name in docker-compose.yml. */
+const STATE_VOLUME = 'state';
+/** See guest.Dockerfile. */
+const GUEST_SOURCE = '/source';
+
+/** @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
+export async function startContainerCluster(options: ClusterOptions): Promise<ContainerSite> {
+  const { prepare, checkout, signal, progress = () => undefined } = options;
+  const engine = await connectEngine();
+  await ensureFaultsImage(engine, progress, signal);
+  const ours = await ensureNodeImage(engine, progress, signal, checkout);
+  if (prepare?.firstImage !== undefined) await requireOtherImage(engine, prepare.firstImage, ours);
+  if (prepare?.guests === true) await ensureGuestImage(engine, progress, signal, checkout);
+
+  signal?.throwIfAborted();
+  const cluster = new ContainerSite(engine, options, randomBytes(24).toString('base64url'));
+  const giveUp = (): void => cluster.nodes.forEach((node) => void node.abandon());
+  signal?.addEventListener('abort', giveUp);
+  try {
+    progress(`starting ${options.nodes} nodes`);
+    await cluster.open();
+    signal?.throwIfAborted();
+    return cluster;
+  } catch (error) {
+    const report = await cluster.close();
+    options.cleanedUp?.(report);
+    signal?.throwIfAborted();
+    throw error;
+  } finally {
+    signal?.removeEventListener('abort', giveUp);
+  }
+}
+
+export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
+  readonly apiToken: string | null;
+  readonly isAdopted: boolean = false;
+  /** the image under test */
+  readonly image: string;
+  readonly #options: ClusterOptions;
+  #localImages: ReadonlySet<string> = new Set();
+  /** a replica as compose made it */
+  #template: Inspection | null = null;
+  readonly #adding = new Serial();
+  #newcomers = 0;
+  /** the volume on the disk that all replicas share; null: none */
+  #sharedDisk: string | null = null;
+
+  constructor(
+    engine: ContainerRuntimeClient,
+    options: ClusterOptions,
+    apiToken: string | null,
+    project?: string,
+  ) {
+    super(engine, options.runId, project);
+    this.apiToken = apiToken;
+    this.image = nodeImageOf(options.checkout);
+    this.#options = options;
+  }
+
+  get equipment(): Equipment {
+    const { prepare } = this.#options;
+    const clocks =
+      prepare?.clocks === true ? null : 'the cluster was opened without separate clocks for the nodes';
+    return {
+      ...FULLY_EQUIPPED,
+      lacks: { clocks, disks: this.disks.lack },
+      hasImage: (name) => this.#localImages.has(name),
+      isForeign: this.isAdopted,
+    };
+  }
+
+  async open(): Promise<void> {
+    const { nodes: count, checkout = CHECKOUT, prepare, signal, progress } = this.#options;
+    const file = path.join(checkout, 'docker-compose.yml');
+    const images = await this.engine.container.dockerode.listImages();
+    this.#localImages = new Set(images.flatMap(({ RepoTags }) => RepoTags ?? []));
+    if ((prepare?.disks?.nodesMin ?? 0) >= count) this.#sharedDisk = await this.disks.create();
+    await this.up({
+      files: [file],
+      override: this.#overrideOf(file),
+      // Every variable of the file is set, so that neither the user's shell nor a .env changes the run.
+      env: {
+        AETHEL_TAG: this.image.split(':')[1] ?? '',
+        AETHEL_PORTS: '0',
+        AETHEL_API_TOKEN: this.apiToken ?? '',
+        AETHEL_API_READS: '',
+        AETHEL_LOG_LEVEL: '',
+        AETHEL_LOG_FORMAT: '',
+      },
+      scale: { [LATTICE_SERVICE]: Math.min(count, AT_ONCE_MAX) },
+      beforeStart: async () => {
+        this.#template = (await this.nodes[0]?.inspect()) ?? null;
+        if (prepare?.clocks === true) await lendClocks(this.engine, this.runId, this.#clocks);
+        await allOrFirstError(this.nodes.map((node) => this.#prepare(node)));
+      },
+      waitFor: () => Wait.forHealthCheck(),
+      signal,
+    }).catch(async (error: unknown) => {
+      const logs = await Promise.all(this.nodes.map((node) => node.logs()));
+      const said = logs.find((log) => log !== '');
+      if (!(error instanceof BadFileError) || said === undefined) throw error;
+      throw new NodeStartError('a node', error.message.split('\n', 1)[0] ?? '', said);
+    });
+    await allOrFirstError(this.nodes.map((node) => node.untilServing()));
+    while (this.nodes.length < count) {
+      signal?.throwIfAborted();
+      progress?.(`${this.nodes.length} nodes answer`);
+      const length = Math.min(WAVE, count - this.nodes.length);
+      await allOrFirstError(Array.from({ length }, () => this.grow()));
+    }
+  }
+
+  /** Starts one more node, with the next name and an empty state. @param guest default: a normal node */
+  async grow(guest?: Guest): Promise<LatticeNode> {
+    const node = await this.#adding.run(() => this.#add(guest));
+    await node.start();
+    return node;
+  }
+
+  /** Ends the last node and forgets it. */
+  async shrink(): Promise<void> {
+    await this.members.at(-1)?.remove();
+    this.members.pop();
+  }
+
+  /** As `docker compose run --rm init key STEP`. @returns the keys by fingerprint, the one in use first */
+  async changeKey(step: KeyStep): Promise<string> {
+    const init = await this.engine.container.getById(`${this.project}-init-1`).inspect();
+    const job = await cloneContainer(this.engine, init, {
+      name: `${this.project}-key`,
+      command: ['key', step],
+    });
+    const { code, output } = await runToEnd(job);
+    if (code !== 0) throw new FaultError(`key ${step}: ${output}`);
+    return output;
+  }
+
+  protected nodesOf(replicas: readonly Replica[]): LatticeNode[] {
+    return replicas
+      .filter(({ serviceName }) => serviceName === LATTICE_SERVICE)
+      .map(({ id, number }) => this.#nodeOf(id, number, this.#options.died));
+  }
+
+  get #clocks(): string {
+    return `${this.project}-clocks`;
+  }
+
+  #nodeOf(id: string, number: number, died: ClusterOptions['died']): LatticeNode {
+    const onDeath = died ?? (() => undefined);
+    return new LatticeNode(this, { id, name: `node${number}`, serviceName: LATTICE_SERVICE, onDeath });
+  }
+
+  /** All that the lab adds to the compose file: its labels, earlier health checks, and what the caller asked for. */
+  #overrideOf(file: string): object {
+    const { env: environment = {}, prepare } = this.#options;
+    const labels = labelsOf(this.runId);
+    const project = parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>;
+    const labelled = (section: string): object =>
+      Object.fromEntries(Object.keys(project[section] ?? {}).map((name) => [name, { labels }]));
+    const node = { labels, environment, image: prepare?.firstImage, healthcheck: EARLY_CHECKS };
+    return {
+      services: { ...labelled('services'), [LATTICE_SERVICE]: node },
+      networks: labelled('networks'),
+      volumes: {
+        ...labelled('volumes'),
+        ...(this.#sharedDisk !== null && { [STATE_VOLUME]: { external: true, name: this.#sharedDisk } }),
+      },
+    };
+  }
+
+  /** Gives a node that has not run yet what differs between replicas. Most runs need nothing. */
+  async #prepare(node: LatticeNode): Promise<void> {
+    const { zones, prepare } = this.#options;
+    const zone = zones?.[this.nodes.indexOf(node)];
+    const clock = `${CLOCKS_DIRECTORY}/${node.name}`;
+    const env = {
+      ...(zone !== undefined && { AETHEL_ZONE: zone }),
+      ...(prepare?.clocks === true && clockEnvironment(CLOCK_LIBRARY, clock)),
+    };
+    // A fault of the shared disk would hit all replicas. So that it can spare some, each gets a disk of its own.
+    const own = prepare?.disks === undefined || this.#sharedDisk !== null ? null : await this.disks.create();
+    node.disk = this.disks.under(own ?? this.#sharedDisk);
+    const volumes = {
+      ...(prepare?.clocks === true && { [CLOCKS_DIRECTORY]: this.#clocks }),
+      ...(own !== null && { [STATE_ROOT]: own }),
+    };
+    if (Object.keys({ ...env, ...volumes }).length > 0) await node.recreate({ env, volumes });
+  }
+
+  async #add({ program, env = {} }: Partial<Guest> = {}): Promise<LatticeNode> {
+    assert(this.#template !== null, 'compose scales the nodes of an adopted project');
+    assert(program === undefined || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
+    const number = this.nodes.length + 1;
+    const changes: Changes = {
+      name: `${this.project}-${LATTICE_SERVICE}-${number}`,
+      labels: { [NUMBER_LABEL]: String(number) },
+      env,
+      ...(program !== undefined && {
+        image: guestImageOf(this.#options.checkout),
+        entrypoint: ['node', path.posix.join(GUEST_SOURCE, program)],
+      }),
+    };
+    const { id } = await cloneContainer(this.engine, this.#template, changes);
+    const node = this.#nodeOf(id, number, program === undefined ? this.#options.died : undefined);
+    this.members.push(node);
+    await this.#prepare(node);
+    // A free slot may be that of a node that is down, or of an earlier newcomer.
+    await node.pin(`${STATE_ROOT}/newcomer-${(this.#newcomers += 1)}`);
+    return node;
+  }
+}

@@ -1,0 +1,214 @@
+/** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
+import { endOfLog, NodeStartError } from '../../../core/cluster.ts';
+import type { Death, StartReport, StopReport } from '../../../core/cluster.ts';
+import { FaultError } from '../../../core/fault.ts';
+import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
+import { isCrash } from '../../../backends/crash.ts';
+import { HOG_SECONDS_MAX } from '../../../backends/lab-node.ts';
+import type { Answer, Hogs, EquippedNode } from '../../../backends/lab-node.ts';
+import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
+import { patienceAmong, watchStart } from '../watch-start.ts';
+import { labelsOf } from '../../../backends/docker/engine.ts';
+import type { Container } from '../../../backends/docker/engine.ts';
+import { FAULTS_IMAGE } from '../../../backends/docker/image.ts';
+import { CLOCKS_DIRECTORY } from '../../../backends/docker/lend-clocks.ts';
+import { ContainerNode } from '../../../backends/docker/node.ts';
+import type { NodeModules, NodeOptions } from '../../../backends/docker/node.ts';
+
+/** Where docker-compose.yml mounts the volume that the replicas share. */
+export const STATE_ROOT = '/var/lib/aethel';
+
+export interface LatticeModules extends NodeModules {
+  readonly apiToken: string | null;
+  readonly nodes: readonly LatticeNode[];
+  /** The lab runs in the nodes' network, and their containers are somebody else's. */
+  readonly isAdopted: boolean;
+}
+
+/** The URL of a node that does not run. Its last one will not do: the engine may give that to another node. */
+const NOWHERE = 'http://127.0.0.1:1';
+const ABANDONED = 'it was given up';
+/** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
+const MOVES_MAX = 4;
+
+export class LatticeNode extends ContainerNode implements EquippedNode {
+  readonly idlePorts = IDLE_PORTS;
+  readonly #lattice: LatticeModules;
+  #stateDirectory: string | null = null;
+  #isPinned = false;
+  /** `failed`: it ended before it served. That is a failed start, and no death. */
+  #phase: 'starting' | 'failed' | 'served' = 'starting';
+  #started: StartReport = { launchedAt: 0, answersAt: 0, servesAt: 0 };
+  /** the last one that it had */
+  #url = '';
+
+  constructor(lattice: LatticeModules, options: Omit<NodeOptions, 'ports'>) {
+    super(lattice, { ...options, ports: LATTICE_PORTS });
+    this.#lattice = lattice;
+  }
+
+  get url(): string {
+    if (!this.isUp) return NOWHERE;
+    const { host, port } = this.#lattice.isAdopted
+      ? { host: this.address, port: HTTP_PORT }
+      : this.endpoint('http');
+    return (this.#url = `http://${host}:${port}`);
+  }
+
+  /** Its slot is known after its first start. */
+  override get stateDirectory(): string {
+    return this.#stateDirectory ?? STATE_ROOT;
+  }
+
+  override get mayRefuse(): boolean {
+    return this.#phase !== 'served';
+  }
+
+  override ask(limitMs: number): Promise<Answer> {
+    return ask(this.isUp ? this.url : this.#url, limitMs);
+  }
+
+  /** Resolves when it serves. @throws NodeStartError */
+  override async start(before?: () => Promise<void>): Promise<StartReport> {
+    await this.awaitRestart();
+    if (this.state !== 'stopped') return this.#started;
+    const isAnotherFree = this.#lattice.nodes.some((node) => node !== this && (!node.isUp || node.#isPinned));
+    if (isAnotherFree && !this.#isPinned && !this.#lattice.isAdopted) await this.pin(this.stateDirectory);
+    this.#phase = 'starting';
+    await super.start(before);
+    return this.untilServing();
+  }
+
+  /**
+   * Gives the stopped node a fixed state directory. A replica may take any free slot, and so another node's identity,
+   * but the history needs a name to mean one state. A pinned node locks no slot.
+   */
+  async pin(directory: string): Promise<void> {
+    [this.#isPinned, this.#stateDirectory] = [true, directory];
+    await this.recreate({ env: { AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: directory } });
+  }
+
+  /** @throws NodeStartError, FaultError */
+  async untilServing(): Promise<StartReport> {
+    const { apiToken, nodes, isAdopted } = this.#lattice;
+    const patience = patienceAmong(nodes.length);
+    const url = this.isUp ? this.url : this.#url;
+    const over = async (): Promise<string | null> => {
+      if (this.isAbandoned) return ABANDONED;
+      return this.#phase === 'failed' || !this.isUp ? 'it ended' : null;
+    };
+    const seen = (await over()) ?? (await watchStart({ url: () => url, over, ...patience }));
+    if (seen === ABANDONED) return this.#started;
+    if (seen === null || typeof seen === 'string') {
+      // Its restart policy would keep trying.
+      if (!isAdopted) await this.kill();
+      const reason = seen ?? `it does not serve within ${patience.budgetMs} ms`;
+      throw new NodeStartError(this.name, reason, await this.logs());
+    }
+    this.#phase = 'served';
+    this.#started = { launchedAt: this.launchedAt, ...seen };
+    if (!this.#isPinned && !isAdopted) this.#noteSlot(await slotOf({ url, apiToken }));
+    return this.#started;
+  }
+
+  override async stop(): Promise<StopReport> {
+    const served = this.#phase === 'served' && this.isUp;
+    const report = await super.stop();
+    if (served && isCrash(report.exitCode, null))
+      this.died({ node: this.name, exitCode: report.exitCode, said: endOfLog(await this.logs()) });
+    return report;
+  }
+
+  /** Resolves when it serves again, or when it is clear that nothing restarts it. */
+  override async crash(): Promise<number> {
+    const at = await super.crash();
+    this.#phase = 'starting';
+    await this.awaitRestart();
+    if (this.isUp) await this.untilServing();
+    return at;
+  }
+
+  /** Kills the node and restarts it while a placeholder holds its old address. @returns both addresses */
+  async startElsewhere(): Promise<{
+    readonly launchedAt: number;
+    readonly from: string;
+    readonly to: string;
+  }> {
+    const from = this.address;
+    const [network = ''] = this.networks.keys();
+    const holders: Container[] = [];
+    try {
+      for (let move = 0; move < MOVES_MAX; move += 1) {
+        await this.kill();
+        const holder = await this.modules.engine.container.dockerode.createContainer({
+          Image: FAULTS_IMAGE,
+          Labels: labelsOf(this.modules.runId),
+          HostConfig: { NetworkMode: network, CapDrop: ['ALL'], Init: true },
+        });
+        holders.push(holder);
+        await holder.start();
+        const { launchedAt } = await this.start();
+        if (this.address !== from) return { launchedAt, from, to: this.address };
+      }
+    } finally {
+      await Promise.allSettled(holders.map((holder) => holder.remove({ force: true })));
+    }
+    throw new NodeStartError(this.name, `it kept getting its old address ${from}`, '');
+  }
+
+  async image(): Promise<string> {
+    return (await this.inspect()).Config.Image;
+  }
+
+  /** Ends it, and starts it on the same state from another image. */
+  async changeImage(image: string): Promise<StartReport> {
+    await this.stop();
+    await this.recreate({ image });
+    return this.start();
+  }
+
+  /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
+  async hog(count: number): Promise<Hogs> {
+    const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
+    const started = await this.inside(`for i in $(seq ${count}); do ${spin}; done`);
+    const pids = started
+      .split(/\s+/)
+      .filter((pid) => /^\d+$/.test(pid))
+      .join(' ');
+    const countAlive = `n=0; for p in ${pids}; do kill -0 $p 2>/dev/null && n=$((n+1)); done; echo $n`;
+    return {
+      alive: async () => Number(await this.inside(countAlive)),
+      cpuMs: () => this.cpuMs(),
+      stop: async () => void (await this.inside(`kill -TERM ${pids} 2>/dev/null; true`)),
+    };
+  }
+
+  async setClock(text: string): Promise<void> {
+    const file = `${CLOCKS_DIRECTORY}/${this.name}`;
+    await this.inside(`echo '${text}' > ${file}.draft && mv ${file}.draft ${file}`);
+  }
+
+  time(): Promise<number | null> {
+    return timeOf({ url: this.url, apiToken: this.#lattice.apiToken });
+  }
+
+  tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }> {
+    return tryWriteTo({ url: this.url, apiToken: this.#lattice.apiToken }, characters);
+  }
+
+  override onState(script: string): Promise<string> {
+    if (this.#lattice.isAdopted) throw new FaultError("the state of an adopted node is the user's");
+    return super.onState(script);
+  }
+
+  protected override died(death: Death): void {
+    if (this.#phase === 'served') super.died(death);
+    else this.#phase = 'failed';
+  }
+
+  #noteSlot(slot: number | null): void {
+    const directory = slot === null ? STATE_ROOT : `${STATE_ROOT}/slot-${slot}`;
+    if ((this.#stateDirectory ??= directory) !== directory)
+      throw new FaultError(`${this.name} came back on ${directory} instead of ${this.#stateDirectory}`);
+  }
+}

@@ -1,0 +1,274 @@
+/**
+ * A cluster of real node processes on loopback, without Docker. Each pair of nodes has one proxy per direction and
+ * lung (../../../backends/processes/proxy.ts), which can cut their traffic. Everything lives in one temporary directory, which
+ * `close` removes.
+ */
+import { execFile } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { TcpProxy } from '../../../backends/processes/proxy.ts';
+import { Links } from './links.ts';
+import type { Link } from './links.ts';
+import type { LabNode } from '../../../backends/lab-node.ts';
+import { FULLY_EQUIPPED } from '../cluster.ts';
+import type { Guest, KeyStep, Site } from '../cluster.ts';
+import { Reaper } from '../../../backends/reaper.ts';
+import { freePorts } from '../../../backends/processes/free-ports.ts';
+import { ProcessNode } from './node.ts';
+import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from '../../../backends/processes/run-file.ts';
+import type { CloseReport, ClusterOptions } from '../../../core/cluster.ts';
+
+export interface ProcessClusterOptions extends ClusterOptions {
+  /** one per node; default: free ports */
+  readonly httpPorts?: readonly number[];
+  /** the Node executable that runs the nodes, and its flags; default: our own, without flags */
+  readonly command?: readonly [string, ...string[]];
+  /** the program that runs as a node; default: the product's main */
+  readonly main?: string;
+  /** further environment for that program, which guests do not get */
+  readonly mainEnv?: Readonly<Record<string, string>>;
+}
+
+export interface ProcessSite extends Site {
+  readonly backend: 'processes';
+  readonly nodes: readonly ProcessNode[];
+  /** state directories and logs, one sub-directory per node */
+  readonly directory: string;
+  readonly links: Links;
+  p2pPortOf(name: string): number;
+  /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
+  grow(guest?: Guest): Promise<LabNode>;
+  /** Ends the last node and forgets it. */
+  shrink(): Promise<void>;
+  /** @returns the keys by fingerprint, as the node's `key` command prints them */
+  changeKey(step: KeyStep): Promise<string>;
+}
+
+const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
+const MAIN = path.join(ROOT, 'node/main.ts');
+
+export async function startProcessCluster(options: ProcessClusterOptions): Promise<ProcessSite> {
+  const cluster = new LoopbackCluster(options);
+  const giveUp = (): void => void cluster.close();
+  options.signal?.addEventListener('abort', giveUp);
+  try {
+    options.signal?.throwIfAborted();
+    await cluster.open();
+  } catch (error) {
+    const report = await cluster.close();
+    options.cleanedUp?.(report);
+    options.signal?.throwIfAborted();
+    throw error;
+  } finally {
+    options.signal?.removeEventListener('abort', giveUp);
+  }
+  return cluster;
+}
+
+/** Where a node listens now. */
+interface Place {
+  httpPort: number;
+  p2pPort: number;
+}
+
+class LoopbackCluster implements ProcessSite {
+  readonly backend = 'processes';
+  readonly apiToken = null;
+  readonly equipment = FULLY_EQUIPPED;
+  readonly runId: string;
+  readonly directory: string;
+  readonly #options: ProcessClusterOptions;
+  readonly #keyFile: string;
+  readonly #nodes: ProcessNode[] = [];
+  readonly #places = new Map<string, Place>();
+  readonly #links: Link[] = [];
+  readonly links: Links;
+  readonly #reaper: Reaper;
+  #closed: Promise<CloseReport> | null = null;
+
+  constructor(options: ProcessClusterOptions) {
+    this.#options = options;
+    this.runId = options.runId;
+    this.directory = path.join(os.tmpdir(), DIRECTORY_PREFIX + options.runId);
+    mkdirSync(this.directory, { recursive: true, mode: 0o700 });
+    // Write it first: `chaos clean` leaves a directory without it alone.
+    this.#writeRunFile();
+    this.#keyFile = path.join(this.directory, 'cluster.key');
+    writeFileSync(this.#keyFile, randomBytes(32).toString('hex'), { mode: 0o600 });
+    this.links = new Links(
+      () => this.#links,
+      (name) => this.#nodes.some((node) => node.name === name && node.state === 'running'),
+    );
+    this.#reaper = Reaper.over('processes', this.directory);
+  }
+
+  get nodes(): readonly ProcessNode[] {
+    return this.#nodes;
+  }
+
+  p2pPortOf(name: string): number {
+    return this.#placeOf(name).p2pPort;
+  }
+
+  async open(): Promise<void> {
+    const { nodes: count, httpPorts = [] } = this.#options;
+    const ports = await freePorts(count * 2);
+    for (let i = 0; i < count; i += 1) {
+      await this.#add({ httpPort: httpPorts[i] ?? at(ports, i), p2pPort: at(ports, count + i) });
+    }
+    await Promise.all(this.#nodes.map((node) => node.start()));
+  }
+
+  close(): Promise<CloseReport> {
+    this.#closed ??= this.#close();
+    return this.#closed;
+  }
+
+  async #close(): Promise<CloseReport> {
+    await Promise.allSettled(this.#nodes.map((node) => node.kill()));
+    await Promise.allSettled(this.#links.map((link) => link.proxy.close()));
+    const leftovers = this.#nodes
+      .filter((node) => node.pid !== null)
+      .map((node) => `process ${node.pid} (${node.name})`);
+    if (!(await this.#reaper.dismiss())) leftovers.push('the reaper');
+    if (leftovers.length === 0) {
+      try {
+        removeLabDirectory(this.directory);
+      } catch (error) {
+        leftovers.push(`${this.directory} (${String(error)})`);
+      }
+    }
+    return { leftovers, removed: this.#nodes.length };
+  }
+
+  async grow(guest?: Guest): Promise<ProcessNode> {
+    const [httpPort, p2pPort] = await freePorts(2);
+    if (httpPort === undefined || p2pPort === undefined) throw new RangeError('no ports');
+    const node = await this.#add({ httpPort, p2pPort }, guest);
+    await node.start();
+    return node;
+  }
+
+  async shrink(): Promise<void> {
+    const node = this.#nodes.pop();
+    if (node === undefined) return;
+    await node.stop();
+    const isOf = ({ from, to }: Link): boolean => from === node.name || to === node.name;
+    await Promise.all(this.#links.filter(isOf).map(({ proxy }) => proxy.close()));
+    this.#links.splice(0, this.#links.length, ...this.#links.filter((link) => !isOf(link)));
+    this.#places.delete(node.name);
+    this.#writeRedirects();
+    rmSync(node.directory, { recursive: true, force: true, maxRetries: 3 });
+  }
+
+  async changeKey(step: KeyStep): Promise<string> {
+    const words = [MAIN, 'key', step, '--file', this.#keyFile];
+    // Run in the cluster's directory, so that a .env in the lab's working directory does not apply.
+    const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: this.directory });
+    return stdout;
+  }
+
+  /** Adds a node, without starting it, and its links to all other nodes. */
+  async #add(place: Place, guest?: Guest): Promise<ProcessNode> {
+    const name = `node${this.#nodes.length + 1}`;
+    this.#places.set(name, place);
+    const node = new ProcessNode({
+      name,
+      directory: path.join(this.directory, name),
+      command: this.#options.command ?? [process.execPath],
+      main: guest?.program === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
+      env: () => ({ ...this.#envOf(name), ...(guest?.env ?? this.#options.mainEnv) }),
+      url: () => `http://127.0.0.1:${this.#placeOf(name).httpPort}`,
+      move: () => this.#move(name),
+      onChange: () => this.#writeRunFile(),
+      onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),
+    });
+    const pairs = this.#nodes.flatMap((other) => [
+      { from: name, to: other.name },
+      { from: other.name, to: name },
+    ]);
+    this.#nodes.push(node);
+    for (const { from, to } of pairs) {
+      await this.#link(from, to, 'p2p', () => this.#placeOf(to).p2pPort);
+      await this.#link(from, to, 'http', () => this.#placeOf(to).httpPort);
+    }
+    this.#writeRedirects();
+    return node;
+  }
+
+  async #link(from: string, to: string, lung: Link['lung'], port: () => number): Promise<void> {
+    const proxy = new TcpProxy(() => ({ host: '127.0.0.1', port: port() }));
+    await proxy.listen();
+    const link = { from, to, lung, proxy };
+    this.#links.push(link);
+    this.links.welcome(link);
+  }
+
+  async #move(name: string): Promise<void> {
+    const [httpPort, p2pPort] = await freePorts(2);
+    if (httpPort === undefined || p2pPort === undefined) throw new RangeError('no ports');
+    Object.assign(this.#placeOf(name), { httpPort, p2pPort });
+    this.#writeRedirects();
+  }
+
+  #placeOf(name: string): Place {
+    const place = this.#places.get(name);
+    if (place === undefined) throw new RangeError(`no ports are known for ${name}`);
+    return place;
+  }
+
+  #envOf(name: string): Readonly<Record<string, string>> {
+    const { httpPort, p2pPort } = this.#placeOf(name);
+    const others = this.#nodes.filter((node) => node.name !== name).map((node) => this.#placeOf(node.name));
+    const zone = this.#options.zones?.[this.#nodes.findIndex((node) => node.name === name)];
+    return {
+      AETHEL_NODE_NAME: name,
+      ...(zone !== undefined && { AETHEL_ZONE: zone }),
+      AETHEL_HTTP_HOST: '127.0.0.1',
+      AETHEL_HTTP_PORT: String(httpPort),
+      AETHEL_P2P_LISTEN: `/ip4/127.0.0.1/tcp/${p2pPort}`,
+      AETHEL_P2P_BOOTSTRAP: others.map((other) => `/ip4/127.0.0.1/tcp/${other.p2pPort}`).join(','),
+      AETHEL_LATTICE_NODES: others.map((other) => `http://127.0.0.1:${other.httpPort}`).join(','),
+      AETHEL_STATE_DIR: path.join(this.directory, name, 'state'),
+      AETHEL_CLUSTER_KEY_FILE: this.#keyFile,
+      AETHEL_LAB_REDIRECT: this.#redirectFile(name),
+      ...this.#options.env,
+    };
+  }
+
+  #redirectFile(name: string): string {
+    return path.join(this.directory, name, 'redirect.json');
+  }
+
+  /** Writes each node's table from the other nodes' current ports to its proxies. A node reads it at every dial. */
+  #writeRedirects(): void {
+    for (const { name } of this.#nodes) {
+      const table = Object.fromEntries(
+        this.#links
+          .filter(({ from }) => from === name)
+          .map(({ to, lung, proxy }) => [this.#placeOf(to)[`${lung}Port`], proxy.port]),
+      );
+      const file = this.#redirectFile(name);
+      // Renamed into place, so that no node reads half a file.
+      writeFileSync(`${file}.draft`, JSON.stringify(table));
+      renameSync(`${file}.draft`, file);
+    }
+  }
+
+  #writeRunFile(): void {
+    writeRunFile(
+      this.directory,
+      this.#nodes.flatMap(({ pid }) => pid ?? []),
+    );
+  }
+}
+
+function at(list: readonly number[], index: number): number {
+  const value = list[index];
+  if (value === undefined) throw new RangeError(`no port number ${index}`);
+  return value;
+}

@@ -1,0 +1,39 @@
+/** Watches a node start from outside: first it answers `/health`, later its API serves. */
+import { LatticeClient } from './client.ts';
+import { START_ANSWER_LIMIT_MS } from './ask-node.ts';
+import { poll } from '../../core/util/poll.ts';
+import type { StartReport } from '../../core/cluster.ts';
+
+export interface StartWatch {
+  readonly url: () => string;
+  /** called between two requests; a string ends the watch */
+  readonly over: () => Promise<string | null>;
+  /** also the measurement error of a start time */
+  readonly everyMs: number;
+  readonly budgetMs: number;
+}
+
+/** @returns when the node first answered and first served, or the string from `over`, or null on a timeout */
+export async function watchStart(
+  watch: StartWatch,
+): Promise<Omit<StartReport, 'launchedAt'> | string | null> {
+  const client = new LatticeClient(watch.url, null, { timeoutMs: START_ANSWER_LIMIT_MS });
+  let answersAt: number | null = null;
+  try {
+    return await poll(async () => {
+      if (answersAt === null && (await client.isHealthy())) answersAt = Date.now();
+      if (answersAt !== null && (await client.isServing())) return { answersAt, servesAt: Date.now() };
+      return watch.over();
+    }, watch);
+  } finally {
+    client.close();
+  }
+}
+
+/**
+ * How often and how long to poll a starting container in a cluster of this size. Nodes that start together share
+ * the processors.
+ */
+export function patienceAmong(nodes: number): Pick<StartWatch, 'everyMs' | 'budgetMs'> {
+  return nodes <= 20 ? { everyMs: 20, budgetMs: 60_000 } : { everyMs: 2_000, budgetMs: 12_000 * nodes };
+}
