@@ -13,11 +13,16 @@ const { unstable_mockModule: replace } = jest as unknown as {
 };
 const scenario = { ...briefKill(), seed: 5 };
 let verdict: Verdict = 'pass';
-const run = jest.fn(async () => ({ directory: 'run', proofs: [], results: { ...sampleResults(), verdict } }));
+const run = jest.fn(async () => ({
+  directory: newDirectory(),
+  proofs: [],
+  results: { ...sampleResults(), verdict },
+}));
 
-replace('../core/run/run.ts', () => ({ run, scheduleOf: () => ({ steps: [{ holdMs: 2_000 }] }) }));
-replace('../backends/docker/environment.ts', () => ({
-  describeEnvironment: async () => sampleResults().environment,
+replace('../core/run/run.ts', () => ({
+  run,
+  hasLostEngine: () => false,
+  scheduleOf: () => ({ steps: [{ holdMs: 2_000 }] }),
 }));
 replace('../core/run/run-directory.ts', () => ({
   ...directories,
@@ -37,6 +42,7 @@ replace('../compose/open.ts', () => ({
     ...dialectOf(fakeTarget(() => undefined)),
     name: 'shop',
     properties: [],
+    environment: async () => sampleResults().environment,
     gate: [{ scenario }],
   }),
 }));

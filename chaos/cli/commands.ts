@@ -21,13 +21,14 @@ import { Progress } from '../report/progress.ts';
 import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { oneLine, told, toldShrunk } from '../report/text.ts';
-import { gateOf, runOf } from '../core/run/gate-of.ts';
-import type { GateOfOptions } from '../core/run/gate-of.ts';
+import { runOf } from '../core/run/gate.ts';
+import type { GateOptions } from '../core/run/gate.ts';
 import { recordedIn } from '../core/run/replay.ts';
 import type { Target } from '../core/target.ts';
 import { checkersOf } from '../core/run/judgement.ts';
 import { findRun, newRunId, readResults } from '../core/run/run-directory.ts';
-import { run, scheduleOf } from '../core/run/run.ts';
+import { scheduleOf } from '../core/run/run.ts';
+import { runAndReport, runGateAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { failedIn, shrinkRun } from '../core/run/shrink.ts';
 import { addToJson } from '../core/util/json-output.ts';
@@ -95,7 +96,7 @@ async function performGate(command: GateCommand, signal: AbortSignal): Promise<n
   const target = command.target === undefined ? LATTICE : await readTarget(command.target);
   if (target.gate.length === 0)
     throw new UsageError(`${command.target} has no gate; use run with an experiment`);
-  const { results, directory } = await gateOf(gateOptionsOf(command, target, signal));
+  const { results, directory } = await runGateAndReport(gateOptionsOf(command, target, signal));
   addToJson({ ...results, directory });
   return EXIT_CODES[results.verdict];
 }
@@ -116,14 +117,10 @@ async function performRun(command: RunCommand, signal: AbortSignal): Promise<num
     rounds: Math.max(command.rounds, planned.rounds),
     durationMs: command.durationMs,
   };
-  return told(await run(options));
+  return told(await runAndReport(options));
 }
 
-function gateOptionsOf(
-  command: GateCommand | RunCommand,
-  target: Target,
-  signal: AbortSignal,
-): GateOfOptions {
+function gateOptionsOf(command: GateCommand | RunCommand, target: Target, signal: AbortSignal): GateOptions {
   const resultsIn = path.resolve(command.results);
   return { ...command, target, signal, resultsIn, roundsOf: (scenario) => roundsOf(scenario, command) };
 }
@@ -152,7 +149,7 @@ async function performReplay(command: ReplayCommand, signal: AbortSignal): Promi
   const directory = findRun(command.run, command.results);
   const target = await targetOfRun(command, readResults(directory));
   const options = { ...optionsOf(command.results, signal), ...recordedIn(directory), target };
-  return told(await run(options));
+  return told(await runAndReport(options));
 }
 
 async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
@@ -170,7 +167,7 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
     target,
     resultsIn,
   };
-  const shrunk = await shrinkRun({ ...options, failed, runsMax: command.runs });
+  const shrunk = await shrinkRun({ ...options, failed, runsMax: command.runs }, runAndReport);
   print(
     `reduced ${scheduleOf(options).steps.length} steps to ${shrunk.schedule.steps.length}, in ${shrunk.runs} runs`,
   );

@@ -16,7 +16,9 @@ export const CLAIMS = {
 } as Readonly<Record<string, z.ZodType<boolean | number | undefined>>>;
 
 export const Claims = z.strictObject(CLAIMS).default({});
-export const Except = exceptSchema({ claims: CLAIMS, checkersOf: adapterCheckersOf });
+export const Except = exceptSchema({
+  workloads: [{ name: '', claims: CLAIMS, checkers: adapterCheckersOf, open: () => null }],
+});
 
 const VariableValue = z.union([z.string().max(2_000), z.number(), z.boolean()]).transform(String);
 export const VariableValues = z.record(Name, VariableValue).default({});

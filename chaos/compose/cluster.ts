@@ -16,6 +16,7 @@ import { FaultError } from '../core/fault.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { allOrFirstError } from '../core/util/settle.ts';
 import { NotSteadyError } from '../core/lab.ts';
+import { poll } from '../core/util/poll.ts';
 import { MountCopier } from './mount-copier.ts';
 import { withCopiedMounts } from './mounts.ts';
 import { networksOf } from './networks.ts';
@@ -43,6 +44,7 @@ export interface TargetClusterOptions {
 }
 
 /** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
+const LEADER_LIMIT_MS = 20_000;
 const PROBE_TIMEOUT_MS = 3_000;
 
 export class TargetCluster extends ComposeCluster<TargetNode> implements Breakable {
@@ -147,6 +149,22 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
     } catch (error) {
       return (error as Error).message;
     }
+  }
+
+  async leader(): Promise<string | null> {
+    const { leader: probe } = this.target;
+    if (probe === undefined) return null;
+    const onlyLeader = async (): Promise<string | null> => {
+      // A frozen leader would only delay the answer.
+      const running = this.servers.filter(({ state }) => state === 'running');
+      const troubles = await Promise.all(running.map((node) => this.trouble(node, probe)));
+      const [first, ...others] = running.filter((_node, i) => troubles[i] === null);
+      return others.length === 0 ? (first?.name ?? null) : null;
+    };
+    const { signal } = this.#options;
+    const leader = await poll(onlyLeader, { everyMs: 200, budgetMs: LEADER_LIMIT_MS, signal });
+    if (leader === null) throw new FaultError('there is no single leader');
+    return leader;
   }
 
   /** @returns null if the node is ready, else why not */

@@ -11,7 +11,7 @@ import { addToJson } from '../core/util/json-output.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { table, told } from '../report/text.ts';
-import { run } from '../core/run/run.ts';
+import { runAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { FILES, newRunId, RunUnreadableError } from '../core/run/run-directory.ts';
 import type { GateEntry } from '../core/target.ts';
@@ -44,7 +44,7 @@ export async function performMutants(file: string, options: Chosen): Promise<num
   const rows: string[][] = [];
   for (const { name, proofIn, options: changed } of mutantsOf(target)) {
     const progress = (line: string): void => options.progress(`${name}: ${line}`);
-    const ended = await run({ ...options, ...changed, ...ONCE, resultsIn, progress });
+    const ended = await runAndReport({ ...options, ...changed, ...ONCE, resultsIn, progress });
     const { verdict, reasons } = ended.results;
     if (verdict === 'interrupted' || verdict === 'error') return told(ended);
     const proof = proofIn(ended);

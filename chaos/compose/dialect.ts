@@ -4,22 +4,37 @@ import { adapterCheckersOf, OF_BANK, OF_DATA } from '../workloads/adapter/index.
 import { whyNotOnNetworks } from '../faults/networks.ts';
 import { preparationFor } from '../faults/registry.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
-import type { Dialect, Layout } from '../core/scenario/scenario.ts';
+import type { TargetSchema, Layout } from '../core/scenario/scenario.ts';
 import { CLAIMS, VariableValues } from './claims.ts';
+import type { Workload } from '../core/workload.ts';
+import type { TargetCluster } from './cluster.ts';
+import { TargetDriver } from './driver.ts';
 import { networksOf } from './networks.ts';
 import { nodeNameOf, scaled, servesClients } from './target.ts';
 import type { Description } from './target.ts';
 
 /** The part that all target files share. */
-export const ANY_TARGET: Dialect = {
+export const ANY_TARGET: TargetSchema = {
   layout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
-  claims: CLAIMS,
-  checkersOf: adapterCheckersOf,
+  workloads: [workloadOf(CLAIMS)],
   settings: { variables: VariableValues },
-  actions: {},
 };
 
-export function dialectOf(description: Description): Dialect {
+function workloadOf(claims: typeof CLAIMS, stableMs?: number): Workload {
+  return {
+    name: 'adapter',
+    claims,
+    checkers: adapterCheckersOf,
+    open: (lab, schedule) =>
+      new TargetDriver(lab, lab.cluster as TargetCluster, {
+        claims: schedule.claims,
+        secrets: lab.secrets,
+        stableMs,
+      }),
+  };
+}
+
+export function dialectOf(description: Description, stableMs?: number): TargetSchema {
   const { name, services, variables } = description;
   const impossible = OF_DATA.flatMap(({ name: claim }) => {
     const problem = whyNotClaimable(claim, description);
@@ -29,7 +44,7 @@ export function dialectOf(description: Description): Dialect {
   return {
     ...ANY_TARGET,
     layout: (nodes) => layoutOf(scaled(description, nodes)),
-    claims: { ...CLAIMS, ...Object.fromEntries(impossible) },
+    workloads: [workloadOf({ ...CLAIMS, ...Object.fromEntries(impossible) }, stableMs)],
     settings: {
       variables: VariableValues.superRefine((given, context) => {
         for (const key of Object.keys(given).filter((one) => !Object.hasOwn(variables, one)))

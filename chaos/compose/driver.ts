@@ -9,10 +9,9 @@ import { LONGEST_GAP, recoveryFrom } from '../core/history/measures.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import type { Claims } from '../core/history/properties.ts';
 import { errorMessage } from '../core/util/error-message.ts';
-import { FaultError } from '../core/fault.ts';
 import { poll } from '../core/util/poll.ts';
 import type { Secrets } from '../core/util/secrets.ts';
-import type { Driver, FaultWatch, Injection } from '../core/driver.ts';
+import type { Clients as Running, FaultWatch, Injection } from '../core/workload.ts';
 import { LimitExceededError, NotSteadyError } from '../core/lab.ts';
 import type { Lab } from '../core/lab.ts';
 import { Clients } from '../workloads/adapter/clients.ts';
@@ -28,7 +27,6 @@ interface DriverOptions {
 /** Guesses, all generous: a timeout should mean a broken target, not a slow machine. */
 export const START_LIMIT_MS = 120_000;
 const RECOVERY_LIMIT_MS = 60_000;
-const LEADER_LIMIT_MS = 20_000;
 const READ_LIMIT_MS = 60_000;
 /** How long nodes may still differ after the clients have stopped. */
 const SETTLE_LIMIT_MS = 15_000;
@@ -39,7 +37,7 @@ const AFTERMATH_MS = 2_000;
 const LATE_SUCCESS_LIMIT_MS = 10_000;
 const LOOK_EVERY_MS = 200;
 
-export class TargetDriver implements Driver {
+export class TargetDriver implements Running {
   /** Only the restart policy starts a node that has crashed, and probes need its ports open. */
   readonly checksHealLate = true;
   readonly #lab: Lab;
@@ -54,6 +52,7 @@ export class TargetDriver implements Driver {
   #lastFault = { id: 0, healedAt: -Infinity };
   /** null: there has been no fault yet */
   #recoveredAt: number | null = null;
+  #stoppedAt: number | undefined;
   #lastTrouble = '';
   #startPeriodMs = 0;
 
@@ -96,27 +95,8 @@ export class TargetDriver implements Driver {
     if (this.#recoveredAt !== null) await this.#awaitRecovery(this.#recoveredAt);
   }
 
-  async leader(): Promise<string | null> {
-    const cluster = this.#cluster;
-    const { leader: probe } = cluster.target;
-    if (probe === undefined) return null;
-    const onlyLeader = async (): Promise<string | null> => {
-      // A frozen leader would only delay the answer.
-      const running = cluster.servers.filter(({ state }) => state === 'running');
-      const troubles = await Promise.all(running.map((node) => cluster.trouble(node, probe)));
-      const [first, ...others] = running.filter((_node, i) => troubles[i] === null);
-      return others.length === 0 ? (first?.name ?? null) : null;
-    };
-    const { signal } = this.#lab;
-    const leader = await poll(onlyLeader, { everyMs: LOOK_EVERY_MS, budgetMs: LEADER_LIMIT_MS, signal });
-    if (leader === null) throw new FaultError('there is no single leader');
-    return leader;
-  }
-
   watch({ id }: Injection): FaultWatch {
     return {
-      // The evidence is gathered while the fault lasts anyway, so that it does not lengthen an outage.
-      inForce: ({ hold }) => hold(0.5),
       healed: (healedAt) => void (this.#lastFault = { id, healedAt }),
     };
   }
@@ -128,27 +108,26 @@ export class TargetDriver implements Driver {
     this.#measureRecovery(recoveredAt);
   }
 
-  async finish(): Promise<void> {
+  async coolDown(): Promise<void> {
     const { time, signal } = this.#lab;
     await time.wait(AFTERMATH_MS, signal);
     await this.beforeRound();
     await this.#until(LATE_SUCCESS_LIMIT_MS, async () =>
       Math.min(...this.#succeededAt.values()) >= this.#lastFault.healedAt ? null : 'no success',
     );
-    await this.salvage();
   }
 
-  async salvage(): Promise<void> {
-    const { history, measured } = this.#lab;
-    this.#endOutage(history.now());
+  async readFinal(): Promise<void> {
+    const { measured } = this.#lab;
+    this.#endOutage(this.#stoppedAt ?? 0);
     const budgetMs = budgetOf(this.#options.claims, 'availability');
     const { from = 0, ms = Infinity } = this.#outage ?? {};
     measured({ what: LONGEST_GAP, from, ms, budgetMs, round: 0 });
-    await this.#clients.stop();
     await this.#readFinals();
   }
 
-  close(): Promise<void> {
+  stop(): Promise<void> {
+    this.#stoppedAt ??= this.#lab.history.now();
     return this.#clients.stop();
   }
 

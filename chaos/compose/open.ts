@@ -9,7 +9,7 @@ import type { Opened, OpenOptions, Target } from '../core/target.ts';
 import { CLAIMS } from './claims.ts';
 import { TargetCluster } from './cluster.ts';
 import { dialectOf } from './dialect.ts';
-import { TargetDriver } from './driver.ts';
+import { describeEnvironment } from '../backends/docker/environment.ts';
 import { readProject } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
 import { readGate, readScenario } from './scenarios.ts';
@@ -40,18 +40,19 @@ export async function readCheckedTarget(file: string): Promise<FileTarget> {
 /** @param stableMs see `TargetDriver`. @throws BadFileError */
 export function targetOf(description: Description, stableMs?: number): FileTarget {
   return {
-    ...dialectOf(description),
+    ...dialectOf(description, stableMs),
+    environment: describeEnvironment,
     name: description.name,
     description,
     properties: [...Object.keys(CLAIMS), 'stays-up'],
     gate: readGate(description),
     parse: (source, { file, nodes }) =>
       readScenario(file, description, { nodes: nodes ?? undefined }, source),
-    open: (options) => open(scaled(description, options.nodes), options, stableMs),
+    open: (options) => open(scaled(description, options.nodes), options),
   };
 }
 
-async function open(description: Description, options: OpenOptions, stableMs?: number): Promise<Opened> {
+async function open(description: Description, options: OpenOptions): Promise<Opened> {
   const { runId, schedule, secrets, signal, progress } = options;
   const variables = variablesOf(description, options);
   secrets.learn([description, variables], (text) => fill(text, variables));
@@ -76,7 +77,6 @@ async function open(description: Description, options: OpenOptions, stableMs?: n
   return {
     cluster,
     images: cluster.images,
-    driver: (lab, { claims }) => new TargetDriver(lab, cluster, { claims, secrets, stableMs }),
   };
 }
 

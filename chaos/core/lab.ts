@@ -1,6 +1,7 @@
-/** What the nemesis and a driver work with, and what they report. */
+/** What the nemesis and the workloads work with, and what they report. */
 import type { Breakable } from '../lattice/cluster/open.ts';
 import type { ClusterNode, Machines } from './cluster.ts';
+import type { Secrets } from './util/secrets.ts';
 import type { Time } from './util/time.ts';
 import type { Evidence } from './fault.ts';
 import type { History } from './history/history.ts';
@@ -8,6 +9,8 @@ import type { History } from './history/history.ts';
 /** All that the nemesis and the runner need of a cluster. */
 export interface AnyCluster extends Breakable, Pick<Machines, 'time' | 'close'> {
   readonly nodes: readonly Pick<ClusterNode, 'name' | 'logs'>[];
+  /** @returns null if the system has no leaders; then the seed chooses. @throws FaultError without a single one */
+  leader?(): Promise<string | null>;
 }
 
 export interface Lab {
@@ -18,6 +21,8 @@ export interface Lab {
   readonly random: () => number;
   /** aborted when the run is interrupted */
   readonly signal: AbortSignal;
+  /** what the files of the run must not show */
+  readonly secrets: Secrets;
   readonly progress: (line: string) => void;
   readonly measured: (measurement: Measurement) => void;
   readonly proof: (what: string, evidence: Evidence) => void;

@@ -1,25 +1,26 @@
 /** A target is a system that the lab can break. The lattice is one, and so is a compose project with a target file. */
 import type { ClusterOptions, LabBackend } from './cluster.ts';
 import type { Secrets } from './util/secrets.ts';
-import type { Driver } from './driver.ts';
+import type { Environment } from './run/results.ts';
 import type { Schedule } from './nemesis/schedule.ts';
-import type { AnyCluster, Lab } from './lab.ts';
-import type { Translations } from '../report/translation.ts';
-import type { Dialect, Scenario } from './scenario/scenario.ts';
+import type { AnyCluster } from './lab.ts';
+import type { TargetSchema, Scenario } from './scenario/scenario.ts';
 
-export interface Target extends Dialect {
+export interface Target extends TargetSchema {
   /** as results name it; absent: the lattice */
   readonly name?: string;
   /** the columns of the gate's table: promises, or the names of checkers */
   readonly properties: readonly string[];
-  /** of its own claims and scenarios, for the reports */
-  readonly translations?: Translations;
+  /** its own claims and scenarios in the second language of the reports, by their English text */
+  readonly translations?: Readonly<Record<string, string>>;
   /** the scenarios that must pass, in their order */
   readonly gate: readonly GateEntry[];
   /** A scenario from the text of a file. @param about `file`: its name in messages. @throws BadFileError */
   parse(source: string, about: { readonly file: string; readonly nodes: number | null }): Scenario;
   /** Cleans up if it fails. @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
   open(options: OpenOptions): Promise<Opened>;
+  /** Where it runs. Never throws: `engine` is null if none answers. @param images those that the nodes run */
+  environment(backend: LabBackend, images?: readonly string[]): Promise<Environment>;
 }
 
 export interface GateEntry {
@@ -50,5 +51,4 @@ export interface Opened {
   readonly cluster: AnyCluster;
   /** the images that the nodes run */
   readonly images: readonly string[];
-  driver(lab: Lab, schedule: Schedule): Driver;
 }

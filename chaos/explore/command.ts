@@ -14,7 +14,7 @@ import { LATTICE } from '../lattice/target.ts';
 import { prefixed, table } from '../report/text.ts';
 import { checkersOf } from '../core/run/judgement.ts';
 import { FILES, newRunId } from '../core/run/run-directory.ts';
-import { run } from '../core/run/run.ts';
+import { runAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
@@ -169,7 +169,7 @@ async function attempt(
       if (step.do === 'fault' && given.supports(step.spec) !== null) unsupported.add(step.id);
     return made;
   };
-  const { results, directory } = await run({
+  const { results, directory } = await runAndReport({
     ...options,
     scenario: { ...options.scenario, schedule },
     rounds: 1,

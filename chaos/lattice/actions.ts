@@ -1,7 +1,7 @@
 /** The steps of the lattice's scenarios that are no faults, by their verb. */
 import { z } from 'zod';
 import { namedBy } from '../faults/registry.ts';
-import type { Hold } from '../core/driver.ts';
+import type { Hold } from '../core/workload.ts';
 import { endOf } from '../core/nemesis/schedule.ts';
 import type { ActionStep, Step } from '../core/nemesis/schedule.ts';
 import { intrude } from './probes/intruder.ts';

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { budgets } from './checkers/budgets.ts';
 import { Duration } from '../core/util/files.ts';
-import type { Dialect } from '../core/scenario/scenario.ts';
+import type { TargetSchema } from '../core/scenario/scenario.ts';
 import { ACTIONS, problemOfActions } from './actions.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import { availability } from './checkers/availability.ts';
@@ -16,6 +16,9 @@ import { proofs } from './checkers/proofs.ts';
 import { modeTraffic, privateTraffic } from './checkers/traffic.ts';
 import { LEDGER_CHECKERS } from './ledger/checkers.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
+import type { Workload } from '../core/workload.ts';
+import type { LabCluster } from './cluster/open.ts';
+import { LatticeDriver } from './driver.ts';
 import { Settings } from './settings.ts';
 
 /** These judge every scenario, unless it names an exception. */
@@ -36,22 +39,31 @@ const CHOICES = [budgets, noFailedWrites, ...PROBED];
 const NODES = 5;
 const Claim = z.literal(true, 'must be true; only `except` switches a checker off').optional();
 
-export const DIALECT: Dialect = {
+export const DIALECT: TargetSchema = {
   layout: (count) => {
     const nodes = Array.from({ length: count ?? NODES }, (_, i) => `node${i + 1}`);
     return { nodes, servers: nodes, services: new Map(), ports: ['p2p', 'http'] };
   },
-  claims: {
-    ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
-    ledger: Claim,
-    recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
-  },
-  checkersOf: (claims) => [
-    ...ALWAYS,
-    ...CHOICES.filter((checker) => checker.name in claims || (checker === budgets && 'recovery' in claims)),
-    ...('ledger' in claims ? LEDGER_CHECKERS : []),
-  ],
+  workloads: [workloadOf()],
   settings: Settings.shape,
-  actions: ACTIONS,
   problemOf: problemOfActions,
 };
+
+/** @param ledger another program than this checkout's ledger */
+export function workloadOf(ledger?: string): Workload {
+  return {
+    name: 'lattice',
+    open: (lab, schedule) => new LatticeDriver(lab, lab.cluster as LabCluster, schedule, ledger),
+    claims: {
+      ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
+      ledger: Claim,
+      recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
+    },
+    checkers: (claims) => [
+      ...ALWAYS,
+      ...CHOICES.filter((checker) => checker.name in claims || (checker === budgets && 'recovery' in claims)),
+      ...('ledger' in claims ? LEDGER_CHECKERS : []),
+    ],
+    actions: ACTIONS,
+  };
+}

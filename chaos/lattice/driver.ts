@@ -6,8 +6,8 @@ import { isLinkedWithAll } from './cluster/linked.ts';
 import type { LabCluster } from './cluster/open.ts';
 import { RECOVERY } from '../core/history/measures.ts';
 import { budgetOf } from '../core/history/properties.ts';
-import type { Driver, FaultWatch, Injection } from '../core/driver.ts';
-import type { Schedule } from '../core/nemesis/schedule.ts';
+import type { Action, Clients as Running, FaultWatch, Injection } from '../core/workload.ts';
+import type { ActionStep, Schedule } from '../core/nemesis/schedule.ts';
 import type { Lab } from '../core/lab.ts';
 import { ACTIONS } from './actions.ts';
 import { Clients } from './workloads/clients.ts';
@@ -34,7 +34,7 @@ const RETURN_LIMIT_MS = 60_000;
 /** Clients go on for this long after the last recovery, and then for two more writes, so that a relapse shows. */
 const STABLE_MS = 2_000;
 
-export class LatticeDriver implements Driver {
+export class LatticeDriver implements Running {
   readonly #play: Play;
   readonly #clients: Clients;
   readonly #reactions: Reactions;
@@ -66,9 +66,9 @@ export class LatticeDriver implements Driver {
     await keepWriting(this.#play, this.#play.members);
   }
 
-  async modeOf(name: string): ReturnType<NonNullable<Driver['modeOf']>> {
+  async status(name: string): Promise<unknown> {
     const member = this.#play.members.find(({ node }) => node.name === name);
-    return (await member?.client.status().catch(() => null))?.sync_mode ?? null;
+    return (await member?.client.status().catch(() => null)) ?? null;
   }
 
   /** Faults that overlap others are not measured, because their times would mean nothing. */
@@ -94,25 +94,28 @@ export class LatticeDriver implements Driver {
     };
   }
 
-  readonly actions: NonNullable<Driver['actions']> = {
-    supports: ({ action, nodes }) => {
+  action({ action, nodes, fields }: ActionStep): Action | null {
+    const own = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
+    if (own === undefined) return null;
+    const whyNot = (): string | null => {
       const { cluster } = this.#play;
       const names = cluster.nodes.map(({ name }) => name);
       const missing = nodes.filter((node) => !names.includes(node)).join(', ');
       if (missing !== '') return `there is no ${missing}; the nodes are ${names.join(', ')}`;
-      if (!Object.hasOwn(ACTIONS, action)) return `there is no step ${action}`;
       const witnesses: readonly string[] = this.#hasLedger ? Object.values(TWO_SITES).flat() : [];
-      if (ACTIONS[action]?.needsLedger && !nodes.every((node) => witnesses.includes(node)))
+      if (own.needsLedger && !nodes.every((node) => witnesses.includes(node)))
         return `${action} needs the claim \`ledger\`, and one of node1 to node4`;
-      return ACTIONS[action]?.needsPorts && cluster.clientOf !== undefined
+      return own.needsPorts && cluster.clientOf !== undefined
         ? 'these nodes have no ports to connect to'
         : null;
-    },
-    perform: async ({ action, nodes, fields }, hold) => {
-      const members = this.#play.members.filter(({ node }) => nodes.includes(node.name));
-      await Promise.all(members.map(async (one) => ACTIONS[action]?.perform(this.#play, one, fields, hold)));
-    },
-  };
+    };
+    const members = this.#play.members.filter(({ node }) => nodes.includes(node.name));
+    return {
+      whyNot: whyNot(),
+      perform: async (hold) =>
+        void (await Promise.all(members.map((one) => own.perform(this.#play, one, fields, hold)))),
+    };
+  }
 
   recover(healedAt: number): Promise<void> {
     return this.#reactions.around(() => this.#recover(healedAt));
@@ -157,21 +160,20 @@ export class LatticeDriver implements Driver {
     await keepWriting(this.#play, members);
   }
 
-  async finish(): Promise<void> {
+  async coolDown(): Promise<void> {
     await this.#play.time.wait(STABLE_MS, this.#play.signal);
     await this.#untilServing();
-    await this.#clients.stop();
-    await this.#play.payers?.finish();
-    // Its heartbeats would keep the roots from settling.
-    await this.#play.payers?.close();
-    await readFinals(this.#play);
   }
 
-  async salvage(): Promise<void> {
-    await this.#clients.stop();
-    await this.#play.payers?.readLast();
+  stop(): Promise<void> {
+    return this.#clients.stop();
+  }
+
+  async readFinal(isWhole: boolean): Promise<void> {
+    await (isWhole ? this.#play.payers?.finish() : this.#play.payers?.readLast());
+    // Its heartbeats would keep the roots from settling.
     await this.#play.payers?.close();
-    await readLast(this.#play);
+    await (isWhole ? readFinals(this.#play) : readLast(this.#play));
   }
 
   async close(): Promise<void> {

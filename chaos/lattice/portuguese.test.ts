@@ -8,7 +8,8 @@ import { modeAfterCut, RECOVERY } from '../core/history/measures.ts';
 import { PromiseId } from '../core/util/promises.ts';
 import { Verdict } from '../core/verdict.ts';
 import { remarksOf, tablesOf, totalOf } from '../report/gate.ts';
-import type { Attempt, Gate } from '../report/gate.ts';
+import type { Attempt, Gate } from '../core/run/results.ts';
+import { claimsOf } from '../core/scenario/file.ts';
 import { PORTUGUESE } from '../report/portuguese.ts';
 import { inPortuguese } from '../report/translation.ts';
 import { checkersOf } from '../core/run/judgement.ts';
@@ -19,7 +20,7 @@ const { translations = {}, properties } = LATTICE;
 const HYPOTHESES = Array.from(SCENARIOS.values(), ({ says }) => says);
 
 it('translates every claim and scenario of the lattice', () => {
-  const claims = Object.fromEntries(Object.keys(LATTICE.claims).map((name) => [name, true] as const));
+  const claims = Object.fromEntries(Object.keys(claimsOf(LATTICE)).map((name) => [name, true] as const));
   const texts = [...checkersOf(LATTICE, { claims, exceptions: {} }).map(({ claim }) => claim), ...HYPOTHESES];
   expect(texts.filter((text) => inPortuguese(text, translations) === text)).toEqual([]);
 });

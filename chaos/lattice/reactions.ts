@@ -3,7 +3,7 @@
  */
 import { allOrFirstError } from '../core/util/settle.ts';
 import type { Claims } from '../core/history/properties.ts';
-import type { Injection } from '../core/driver.ts';
+import type { Injection } from '../core/workload.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import { ask } from './probes/probe.ts';
 import type { ProbeSteps } from './probes/probe.ts';

@@ -7,8 +7,8 @@ import { PromiseId } from '../core/util/promises.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Target } from '../core/target.ts';
 import { readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
-import { DIALECT } from './dialect.ts';
-import { LatticeDriver } from './driver.ts';
+import { DIALECT, workloadOf } from './dialect.ts';
+import { describeEnvironment } from '../backends/docker/environment.ts';
 import { TRANSLATIONS } from './portuguese.ts';
 import { GATE } from './scenarios/index.ts';
 
@@ -18,6 +18,8 @@ export type Build = Partial<OpenOptions> & { readonly ledger?: string };
 export function lattice({ ledger, ...build }: Build = {}): Target {
   return {
     ...DIALECT,
+    workloads: [workloadOf(ledger)],
+    environment: describeEnvironment,
     properties: PromiseId.options,
     gate: GATE,
     translations: TRANSLATIONS,
@@ -30,7 +32,6 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
       return {
         cluster,
         images: [nodeImageOf(build.checkout), prepare.firstImage].filter((image) => image !== undefined),
-        driver: (lab, final) => new LatticeDriver(lab, cluster, final, ledger),
       };
     },
   };

@@ -8,7 +8,7 @@ import type { Verdict } from '../core/verdict.ts';
 import { GATE } from '../lattice/scenarios/index.ts';
 import { lattice, type Build } from '../lattice/target.ts';
 import { makeRunDirectory, newRunId, writeJson, FILES } from '../core/run/run-directory.ts';
-import { run } from '../core/run/run.ts';
+import { runAndReport } from '../report/write.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { withCheckout } from './checkout.ts';
 import type { Mutant } from './mutants.ts';
@@ -114,7 +114,7 @@ async function play(
   mutant: Hunted | null,
   build: Build,
 ): Promise<Outcome> {
-  const { results } = await run({
+  const { results } = await runAndReport({
     target: lattice(build),
     scenario,
     backend,

@@ -1,21 +1,20 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { GateResults, Run } from '../core/run/results.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
-import { runGate } from '../core/run/gate.ts';
-import { leaveReports } from '../report/leave.ts';
-import { FILES, writeJson } from '../core/run/run-directory.ts';
-import type { HistoryLine as Line } from '../core/history/line.ts';
-import { checkersOf, Judgement } from '../core/run/judgement.ts';
 import { ANY_TARGET } from '../compose/dialect.ts';
+import { recoveryFrom } from '../core/history/measures.ts';
+import type { AnyCluster, Lab } from '../core/lab.ts';
+import type { Attempt, Gate, GateResults } from '../core/run/results.ts';
+import { FILES, writeJson } from '../core/run/run-directory.ts';
+import type { Scenario } from '../core/scenario/scenario.ts';
+import { scheduled } from '../core/scenario/scheduled.ts';
+import type { Target } from '../core/target.ts';
+import { runGateAndReport } from '../report/write.ts';
 import { loadKey } from './key.ts';
 import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
-
-const { startedAt, environment: machine } = sampleResults();
-const environment = { ...machine, engine: 'Docker' };
 
 const { jest } = import.meta;
 beforeEach(() => {
@@ -44,7 +43,7 @@ describe('the pack of the gate of a target', () => {
         verdict: 'pass',
         runs: runs.map((run) => ({ ...run, ...(run.verdict === 'fail' && { isRepeated: true }) })),
       }),
-      'the run crash does not count, but must',
+      /the run crash\S* does not count, but must/,
     ],
     ['another target', () => ({ target: 'etcd' }), 'disagrees with the run calm'],
     [
@@ -62,9 +61,10 @@ describe('the pack of the gate of a target', () => {
 
 describe('the pack of an experiment', () => {
   it.each(['halves', 'etcd/calm', 'db/calm on 5 containers  PASS'])('named %j is refused', async (name) => {
-    const directory = path.join(newDirectory(), 'calm');
-    const { results } = await experiment(directory, [], name);
-    await expect(verifiedPack(directory, { ...results, run: 'calm' })).rejects.toThrow(
+    const [{ directory, results }] = (await gateOf([])).attempts as [Attempt];
+    for (const file of readdirSync(directory).map((one) => path.join(directory, one)))
+      writeFileSync(file, readFileSync(file, 'utf8').replaceAll('db/calm', name));
+    await expect(verifiedPack(directory, { ...results, run: results.runId })).rejects.toThrow(
       'not named as an experiment of db',
     );
   });
@@ -78,23 +78,8 @@ describe('the pack of an experiment', () => {
 
 /** Two experiments with seeds of their own. In the second one, a node crashes. */
 async function verifiedGate(breaks: readonly string[], forge = (_honest: GateResults): object => ({})) {
-  const entry = (name: string, lines: readonly Line[]) => ({
-    name,
-    run: ({ resultsIn }: { readonly resultsIn: string }) => experiment(path.join(resultsIn, name), lines),
-  });
-  const { directory, results } = await runGate({
-    target: 'db',
-    backend: 'processes',
-    seed: 1,
-    properties: [],
-    entries: [
-      entry('calm', []),
-      { ...entry('crash', [{ type: 'died', node: 'db-1', at: 5, exitCode: 1, said: '' }]), breaks },
-    ],
-    resultsIn: newDirectory(),
-    signal: new AbortController().signal,
-  });
-  const gate = { ...results, backend: 'containers' as const, environment, ...forge(results) };
+  const { directory, results } = await gateOf(breaks);
+  const gate = { ...results, ...forge(results) };
   writeJson(directory, FILES.results, gate);
   return verifiedPack(directory, { ...gate, run: gate.gateId });
 }
@@ -105,51 +90,35 @@ async function verifiedPack(directory: string, packed: Parameters<typeof writePa
   return verifyPack(pack, null);
 }
 
-async function experiment(
-  directory: string,
-  more: readonly Line[],
-  name = `db/${path.basename(directory)}`,
-): Promise<Run> {
-  const runId = path.basename(directory);
-  const [seed, nodes] = [runId.length, ['db-1']];
-  const lines: readonly Line[] = [
-    { type: 'run', at: 0, version: 1, runId, scenario: name, backend: 'containers', seed, nodes },
-    { type: 'mark', at: 1, mark: 'steady', node: '' },
-    {
-      type: 'measured',
-      at: 3,
-      from: 2,
-      what: 'fault 0 healed → all nodes are ready and serve as before',
-      ms: 1,
-      budgetMs: null,
-      round: 0,
+/** A system whose node crashes in the experiment `crash`. */
+function targetOf(breaks: readonly string[]): Target {
+  const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as AnyCluster;
+  const recover = async (lab: Lab, from: number): Promise<void> =>
+    lab.measured({ what: recoveryFrom(0), from, ms: 1, budgetMs: null, round: 0 });
+  return {
+    name: 'db',
+    properties: [],
+    layout: () => ({ nodes: ['db-1'], servers: ['db-1'], services: new Map(), ports: [] }),
+    workloads: ANY_TARGET.workloads.map((one, i) => ({
+      ...one,
+      open: (lab) => (i === 0 ? { recover: (from) => recover(lab, from) } : null),
+    })),
+    gate: [{ scenario: experiment('calm') }, { scenario: experiment('crash'), breaks }],
+    parse: () => experiment('calm'),
+    environment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
+    open: async ({ schedule, died }) => {
+      if (schedule.seed === 'crash'.length) died({ node: 'db-1', exitCode: 1, said: '' });
+      return { cluster, images: [] };
     },
-    ...more,
-  ];
-  mkdirSync(directory);
-  writeFileSync(
-    path.join(directory, FILES.history),
-    lines.map((line) => `${JSON.stringify(line)}\n`).join(''),
-  );
-  const judgement = new Judgement(checkersOf(ANY_TARGET, { claims: {}, exceptions: {} }), nodes);
-  for (const line of lines) judgement.take(line);
-  return leaveReports(directory, {
-    checks: judgement.checks(true),
-    measurements: judgement.measurements,
-    writes: judgement.tally.counts,
-    faults: 0,
-    runId,
-    nodes,
-    scenario: { name, says: 'it stays up' },
-    target: 'db',
-    order: { backend: 'containers', rounds: 1, seed },
-    proofs: [],
-    timeline: { from: 0, to: 1, lanes: [], bands: [], marks: [], writes: [] },
-    troubles: [],
-    cleanUp: { leftovers: [], removed: 0 },
-    interrupted: false,
-    startedAt,
-    tookMs: 10,
-    environment,
-  });
+  };
+}
+
+function experiment(name: string): Scenario {
+  return { ...scheduled({ name, says: 'it stays up', steps: () => [] }), seed: name.length };
+}
+
+function gateOf(breaks: readonly string[]): Promise<Gate> {
+  const { signal } = new AbortController();
+  const options = { backend: 'containers', nodes: null, seed: 1, resultsIn: newDirectory(), signal } as const;
+  return runGateAndReport({ ...options, target: targetOf(breaks) });
 }

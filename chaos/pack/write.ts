@@ -1,7 +1,7 @@
 /** Writes an evidence pack, a tar.gz, from the directory of a run. */
 import { hash, sign } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar';
@@ -24,7 +24,7 @@ interface Packed {
 /** @returns the number of files. Throws RangeError if there are more or larger files than `verify` accepts. */
 export function writePack(directory: string, packed: Packed, key: SigningKey, out: string): number {
   const { run, verdict, environment } = packed;
-  const entries = filesOf(directory).map((name): Entry => [name, readFileSync(path.join(directory, name))]);
+  const entries = filesOf(realpathSync(directory)).map((name): Entry => [name, readFileSync(path.join(directory, name))]);
   const manifest = renderManifest({
     run,
     verdict,
@@ -68,7 +68,8 @@ export function tarOf(
 /** The regular files of a run or a gate, by name. Links, and names that a pack may not contain, are left out. */
 function filesOf(directory: string): readonly string[] {
   return readdirSync(directory, { withFileTypes: true, recursive: true })
-    .filter((entry) => entry.isFile())
+    // The listing follows links, such as `latest` in the directory of a gate.
+    .filter((entry) => entry.isFile() && realpathSync(entry.parentPath) === entry.parentPath)
     .map(({ parentPath, name }) =>
       path.relative(directory, path.join(parentPath, name)).replaceAll(path.sep, '/'),
     )

@@ -6,26 +6,7 @@ import { quantile } from '../core/util/quantile.ts';
 import { RECOVERY, seriesOf } from '../core/history/measures.ts';
 import { PromiseId } from '../core/util/promises.ts';
 import type { Verdict } from '../core/verdict.ts';
-import type { GateResults, Results, Run } from '../core/run/results.ts';
-
-/** One run of one scenario of a gate. */
-export interface Attempt extends Run {
-  /** checkers that are known to fail */
-  readonly breaks: readonly string[];
-  /** how it counts for the gate: with `breaks`, it passes if exactly these failed */
-  readonly verdict: Verdict;
-  readonly reasons: readonly string[];
-  /** it was inconclusive, and the next attempt counts instead */
-  readonly isRepeated: boolean;
-}
-
-export interface Gate {
-  readonly results: GateResults;
-  readonly attempts: readonly Attempt[];
-  /** promises, or the names of checkers */
-  readonly properties: readonly string[];
-  readonly directory: string;
-}
+import type { Attempt, Gate, Results, Run } from '../core/run/results.ts';
 
 type Tone = 'good' | 'bad' | 'unsure';
 
@@ -99,6 +80,7 @@ export function remarksOf({ results, attempts }: Gate): readonly string[] {
   const refused = skipped.filter((name) => !results.allowedSkips.includes(name));
   const repeated = named(attempts.filter(({ isRepeated }) => isRepeated));
   return [
+    ...(results.error === undefined ? [] : [results.error]),
     ...(skipped.length > 0 ? [`partial: skipped ${skipped.join(', ')}`] : []),
     ...(refused.length > 0 ? [`in CI, a skip needs --allow-skip NAME: ${refused.join(', ')}`] : []),
     ...(repeated.length > 0 ? [`repeated once: ${repeated.join(', ')}`] : []),

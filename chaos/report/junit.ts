@@ -1,5 +1,5 @@
 /** Results as JUnit XML for CI systems: one suite per run, one case per claim and per check of a fault. */
-import type { Gate } from './gate.ts';
+import type { Gate } from '../core/run/results.ts';
 import type { Proof, Results } from '../core/run/results.ts';
 import { readTrouble } from '../core/run/trouble.ts';
 
@@ -11,10 +11,17 @@ export interface Judged {
 }
 
 /** Each run as it counts for the gate. A check that is known to fail passes if it has failed. */
-export function renderGateJunit({ attempts, results: { allowedSkips } }: Gate): string {
+export function renderGateJunit({ attempts, results: { allowedSkips, error } }: Gate): string {
   const OTHER = { pass: 'fail', fail: 'pass', unknown: 'unknown' } as const;
-  return renderJunit(
-    attempts.map(({ results, breaks, verdict, ...more }) => {
+  const stop = {
+    scenario: 'the gate',
+    verdict: 'error',
+    checks: [],
+    measurements: [],
+    reasons: [error ?? ''],
+  } as const;
+  return renderJunit([
+    ...attempts.map(({ results, breaks, verdict, ...more }) => {
       const checks = results.checks.map((check) =>
         breaks.includes(check.checker)
           ? { ...check, claim: `known to break: ${check.claim}`, verdict: OTHER[check.verdict] }
@@ -23,7 +30,11 @@ export function renderGateJunit({ attempts, results: { allowedSkips } }: Gate): 
       const isRefused = verdict === 'unsupported' && !allowedSkips.includes(results.scenario);
       return { ...more, results: { ...results, checks, verdict: isRefused ? 'inconclusive' : verdict } };
     }),
-  );
+    ...(error === undefined ? [] : attempts.slice(-1)).map(({ results }) => ({
+      results: { ...results, ...stop },
+      proofs: [],
+    })),
+  ]);
 }
 
 export function renderJunit(runs: readonly Judged[]): string {

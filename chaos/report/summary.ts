@@ -1,6 +1,7 @@
 /** The gate in Markdown, for the summary page that a CI job may write ($GITHUB_STEP_SUMMARY). */
 import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
-import type { Cell, Gate, Table } from './gate.ts';
+import type { Cell, Table } from './gate.ts';
+import type { Gate } from '../core/run/results.ts';
 
 export function renderSummary(gate: Gate): string {
   const { verdict, target, environment } = gate.results;

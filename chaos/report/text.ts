@@ -2,7 +2,8 @@
 import { addToJson } from '../core/util/json-output.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
-import type { Cell, Gate } from './gate.ts';
+import type { Cell } from './gate.ts';
+import type { Gate } from '../core/run/results.ts';
 import type { Results, Run } from '../core/run/results.ts';
 
 /** Prints the result of a run. @returns its exit code */

@@ -1,5 +1,6 @@
 /** One run of the lab whose steps come from a test, call by call. ../api/lab.ts describes the calls. */
 import { randomInt } from 'node:crypto';
+import { once } from 'node:events';
 import path from 'node:path';
 import { claimOf, describe } from '../api/protocol.ts';
 import type { Commands, Request } from '../api/protocol.ts';
@@ -7,21 +8,23 @@ import type { Mode, Outcome, Step } from '../api/types.ts';
 import { ContainerNode } from '../backends/docker/node.ts';
 import { FaultSpec, namedBy } from '../faults/registry.ts';
 import { poll } from '../core/util/poll.ts';
-import type { Driver } from '../core/driver.ts';
+import type { Clients } from '../core/workload.ts';
 import type { Lab } from '../core/lab.ts';
 import type { Schedule } from '../core/nemesis/schedule.ts';
-import { Stepwise } from '../core/nemesis/stepwise.ts';
+import type { ActiveFault, Nemesis } from '../core/nemesis/nemesis.ts';
+import { play } from '../core/nemesis/play.ts';
+import { runAndReport } from '../report/write.ts';
 import type { Run } from '../core/run/results.ts';
 import { FILES } from '../core/run/run-directory.ts';
-import { run, scheduleOf } from '../core/run/run.ts';
+import { scheduleOf } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { TargetNode } from '../compose/node.ts';
 import { subjectOf } from './subject.ts';
 
 interface Started {
   readonly lab: Lab;
-  readonly driver: Driver;
-  readonly steps: Stepwise;
+  readonly clients: readonly Clients[];
+  readonly nemesis: Nemesis;
   /** @throws BadFileError */
   readonly plan: (steps: readonly Step[]) => Schedule['steps'];
 }
@@ -31,6 +34,10 @@ const SEED_MAX = 0xffff_ffff;
 export class Session implements Commands {
   readonly #progress: (line: string) => void;
   readonly #aborting = new AbortController();
+  readonly #finishing = Promise.withResolvers<void>();
+  readonly #faults = new Map<number, ActiveFault>();
+  #isFinishing = false;
+  #ids = 0;
   #started: Started | null = null;
   #outcome: Promise<Outcome> | null = null;
 
@@ -49,37 +56,42 @@ export class Session implements Commands {
   }
 
   async inject(given: Step): ReturnType<Commands['inject']> {
-    const { steps, plan } = this.#parts;
-    const [step, ...more] = plan([given]);
+    const [step, ...more] = this.#plan([given]);
     if (step?.do !== 'fault' || more.length > 0 || ['after', 'at', 'for'].some((time) => time in given))
       throw new TypeError('inject takes one fault, without times; use play for other steps');
-    const { id, spec, hasFailed } = await this.#during(steps.inject(step));
-    if (hasFailed) await this.heal(id);
+    const fault = await this.#during(this.#parts.nemesis.inject(step));
+    const { id, spec } = fault.step;
+    this.#faults.set(id, fault);
+    if (fault.begunAt === null) await this.heal(id);
     return { id, nodes: (spec.kind === 'partition' && spec.isolated) || namedBy(spec) };
   }
 
   async heal(id: number): Promise<void> {
-    const doubts = await this.#during(this.#parts.steps.heal(id));
+    const { doubts = [] } = (await this.#during(Promise.resolve(this.#faults.get(id)?.heal()))) ?? {};
+    await this.#during(this.#parts.nemesis.recover());
     if (doubts.length === 0) return;
     const lines = ['the fault is not proven', ...doubts.map((doubt) => `  ${doubt}`)];
     throw new Error(describe(lines, await this.finish()));
   }
 
   play(given: readonly Step[]): Promise<void> {
-    const { steps, plan } = this.#parts;
-    return this.#during(steps.play(plan(given)));
+    const [steps, { nemesis }] = [this.#plan(given), this.#parts];
+    if (!nemesis.isIdle) throw new TypeError('heal all faults before play');
+    return this.#during(play(nemesis, steps));
   }
 
   async leader(): Promise<string | null> {
-    return (await this.#parts.driver.leader?.()) ?? null;
+    return (await this.#parts.lab.cluster.leader?.()) ?? null;
   }
 
   async mode(node: string, wanted: Parameters<Commands['mode']>[1]): Promise<Mode | null> {
-    const { driver, lab } = this.#parts;
-    if (driver.modeOf === undefined) throw new TypeError('only nodes of the lattice have a mode');
+    const { clients, lab } = this.#parts;
+    const asking = clients.find((one) => one.status !== undefined);
+    if (asking === undefined) throw new TypeError('only nodes of the lattice have a mode');
     let last: Mode | null = null;
     const isOver = async (): Promise<true | null> =>
-      (last = (await driver.modeOf?.(node)) ?? null) === wanted?.waitFor || null;
+      (last = ((await asking.status?.(node)) as { sync_mode: Mode } | null)?.sync_mode ?? null) ===
+        wanted?.waitFor || null;
     await poll(isOver, { everyMs: 50, budgetMs: wanted?.limitMs ?? 0, signal: lab.signal });
     return last;
   }
@@ -105,7 +117,8 @@ export class Session implements Commands {
   }
 
   finish(): Promise<Outcome> {
-    this.#parts.steps.end();
+    this.#isFinishing = true;
+    this.#finishing.resolve();
     return this.#outcome ?? Promise.reject(new Error('the lab has not started'));
   }
 
@@ -153,17 +166,19 @@ export class Session implements Commands {
         : scheduleOf({ ...fixed, scenario: parse(steps) }).steps;
     const base = parse([{ kill: 'one' }]);
     const prepared = prepareFor.flatMap((step) => plan([step]));
-    return run({
+    return runAndReport({
       ...fixed,
       scenario: { ...base, schedule: (options) => ({ ...base.schedule(options), steps: prepared }) },
       backend,
       resultsIn: path.resolve(resultsIn),
       signal,
       progress,
-      act: (lab, driver, record) => {
-        const steps = new Stepwise(lab, driver, record);
-        started({ lab, driver, steps, plan });
-        return steps.ended;
+      act: (nemesis, clients) => {
+        started({ lab: nemesis.lab, clients, nemesis, plan });
+        return Promise.race([
+          this.#finishing.promise,
+          nemesis.signal.aborted || once(nemesis.signal, 'abort'),
+        ]).then(() => undefined);
       },
     });
   }
@@ -175,7 +190,16 @@ export class Session implements Commands {
       const lines = [`the run has ended: ${outcome.verdict}`, ...outcome.reasons.map((line) => `  ${line}`)];
       throw new Error(describe(lines, outcome));
     };
-    return Promise.race([work, ended()]);
+    const failed = (error: unknown): Promise<never> =>
+      this.#started?.nemesis.signal.aborted === true ? ended() : Promise.reject(error);
+    return Promise.race([work.catch(failed), ended()]);
+  }
+
+  /** @returns steps with new ids. @throws BadFileError */
+  #plan(given: readonly Step[]): Schedule['steps'] {
+    if (this.#isFinishing)
+      throw new TypeError('the lab has finished; inject faults before you check a claim');
+    return this.#parts.plan(given).map((step) => ({ ...step, id: this.#ids++ }));
   }
 
   get #parts(): Started {

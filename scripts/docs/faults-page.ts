@@ -4,6 +4,7 @@ import { KINDS } from '../../chaos/faults/registry.ts';
 import { DIALECT } from '../../chaos/lattice/dialect.ts';
 import { GATE, SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
+import { claimsOf } from '../../chaos/core/scenario/file.ts';
 import { verbsOf } from '../../chaos/core/scenario/verbs.ts';
 import { code, page, table } from './markdown.ts';
 import { typeOf } from './schema-rows.ts';
@@ -66,7 +67,7 @@ function scenarioRows(): readonly string[][] {
 
 function checkerRows(): readonly string[][] {
   const rows = new Map<string, string[]>();
-  for (const needed of [null, ...Object.keys(DIALECT.claims)]) {
+  for (const needed of [null, ...Object.keys(claimsOf(DIALECT))]) {
     const checkers = checkersOf(DIALECT, {
       claims: needed === null ? {} : { [needed]: true },
       exceptions: {},

@@ -5,7 +5,8 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { IS_PACKAGED } from '../../core/util/program.ts';
 import { connectEngine } from './engine.ts';
-import { FAULTS_IMAGE, inspectImage, NODE_IMAGE, SOURCE_LABEL } from './image.ts';
+import { FAULTS_IMAGE, inspectImage, SOURCE_LABEL } from './image.ts';
+import type { LabBackend } from '../../core/cluster.ts';
 import type { Environment } from '../../core/run/results.ts';
 
 /** The packaged lab has no git checkout, so its reports name the commit of the project under test. */
@@ -13,13 +14,13 @@ const ROOT = IS_PACKAGED ? process.cwd() : fileURLToPath(new URL('../../../', im
 
 /** @param images those that the nodes run */
 export async function describeEnvironment(
-  usesEngine: boolean,
-  images: readonly string[] = [NODE_IMAGE],
+  backend: LabBackend,
+  images: readonly string[] = [],
 ): Promise<Environment> {
   const [commit, changes, docker] = await Promise.all([
     git('rev-parse', 'HEAD'),
     git('status', '--porcelain'),
-    usesEngine ? describeEngine(images) : NO_ENGINE,
+    backend === 'containers' ? describeEngine(images).catch(() => NO_ENGINE) : NO_ENGINE,
   ]);
   const cores = os.cpus();
   return {

@@ -13,9 +13,13 @@ import type { HistoryLine } from '../history/line.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Time } from '../util/time.ts';
 import { seeded } from '../util/seeded.ts';
-import { LatticeDriver } from '../../lattice/driver.ts';
-import type { Driver } from '../driver.ts';
-import { playSchedule } from './play.ts';
+import { LATTICE } from '../../lattice/target.ts';
+import type { AnyCluster } from '../lab.ts';
+import { runClients } from '../workload.ts';
+import type { Clients } from '../workload.ts';
+import { Secrets } from '../util/secrets.ts';
+import { Nemesis } from './nemesis.ts';
+import { play } from './play.ts';
 import type { Step } from './schedule.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
 
@@ -31,7 +35,7 @@ interface Played {
 async function played(
   steps: readonly Step[],
   faultOf: (real: Pick<LabCluster, 'fault'>, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
-  changes: Partial<Driver> = {},
+  { leader, ...more }: Clients & Pick<AnyCluster, 'leader'> = {},
 ): Promise<Played> {
   const cluster = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
   const real = { fault: cluster.fault.bind(cluster), time: cluster.time };
@@ -43,7 +47,8 @@ async function played(
   const proofs: Played['proofs'][number][] = [];
   history.listen((line) => lines.push(line));
   const lab = {
-    cluster,
+    cluster: Object.assign(cluster, leader && { leader }),
+    secrets: new Secrets(),
     history,
     time,
     random: seeded(7),
@@ -52,10 +57,11 @@ async function played(
     measured: () => {},
     proof: (what: string, evidence: Evidence) => proofs.push({ what, evidence }),
   };
+  const clients = [...LATTICE.workloads.flatMap((one) => one.open(lab, scheduleOf(steps)) ?? []), more];
   try {
-    const schedule = scheduleOf(steps);
-    await playSchedule(lab, Object.assign(new LatticeDriver(lab, cluster, schedule), changes), schedule);
+    await runClients(lab, clients, () => play(new Nemesis(lab, clients), steps));
   } finally {
+    for (const one of clients) await one.close?.();
     await cluster.close();
   }
   return { lines, proofs };
@@ -75,10 +81,10 @@ describe('a schedule is played', () => {
       ),
     );
     expect(proofs.map(({ what, evidence }) => `${what}: ${evidence.ok}`)).toEqual([
-      'fault 0, killed: in effect: true',
-      'fault 0, killed: gone: true',
-      'fault 1, killed: in effect: true',
-      'fault 1, killed: gone: true',
+      'fault 0, kill: in effect: true',
+      'fault 0, kill: gone: true',
+      'fault 1, kill: in effect: true',
+      'fault 1, kill: gone: true',
     ]);
     const checking = new CheckerSet([honestRoot, limits], NODES);
     for (const line of lines) checking.take(line);
@@ -140,10 +146,10 @@ describe('a schedule is played', () => {
     expect(killed).toEqual(['node3', 'node2']);
   });
 
-  it('with a fault in force until the driver and the steps within it are done', async () => {
+  it('with a fault in force until the clients and the steps within it are done', async () => {
     const spec = { kind: 'partition', grudges: isolate(NODES, 'node1'), how: 'drop' } as const;
     const cut: Step = { id: 0, at: 0, holdMs: 2_000, do: 'fault', spec };
-    const watch: Driver['watch'] = ({ id }) => ({ inForce: ({ hold }) => hold(id === 1 ? 10 : 1) });
+    const watch: Clients['watch'] = ({ id }) => ({ inForce: ({ hold }) => hold(id === 1 ? 10 : 1) });
     const { lines } = await played([cut, kill(1, 500, 1_000)], undefined, { watch });
     const order = phases(lines);
     expect(order.indexOf('#0 lifting')).toBeGreaterThan(order.indexOf('#1 gone'));

@@ -6,7 +6,8 @@ import { sampleResults } from '../../../test/support/lab/sample-results.ts';
 import { RECOVERY } from '../history/measures.ts';
 import { TRANSLATIONS } from '../../lattice/portuguese.ts';
 import type { Results } from './results.ts';
-import { runGate } from './gate.ts';
+import { runGateAndReport } from '../../report/write.ts';
+import type { Target } from '../target.ts';
 import type { GateOptions } from './gate.ts';
 
 const { jest } = import.meta;
@@ -31,6 +32,8 @@ const SKIP = {
   reasons: ['no disk'],
   troubles: ['unsupported: no disk'],
 } as const;
+
+const NO_ENGINE = { ...sampleResults().environment, engine: null };
 
 afterEach(() => jest.restoreAllMocks());
 
@@ -74,6 +77,17 @@ it.each([
   const { results, junit } = await gateOf({ a: [run, run] }, { breaks: ['x'] });
   expect(results.verdict).toBe(verdict);
   expect(isGreen(junit)).toBe(verdict === 'pass');
+});
+
+it.each([
+  ['during a run', [{ verdict: 'error', backend: 'containers', environment: NO_ENGINE }], ['c']],
+  ['between two runs', [], ['b', 'c']],
+] as const)('reports what it has finished if the engine goes away %s', async (_when, b, notRun) => {
+  const { results, text, junit } = await gateOf({ a: [PASS], b, c: [PASS] }, { backend: 'containers' });
+  expect(results).toMatchObject({ verdict: 'error', notRun });
+  expect(results.runs[0]).toMatchObject({ scenario: 'a', verdict: 'pass' });
+  expect(text).toContain('verdict: ERROR (the container engine went away, so the gate stopped)\n');
+  expect(isGreen(junit)).toBe(false);
 });
 
 it('stops at the first failure with --fail-fast, and names what it has not run', async () => {
@@ -123,7 +137,7 @@ it('shows the slowest recovery, even if its scenario sets no budget', async () =
 it.each([
   [{ backend: 'processes' }, true],
   [{ backend: 'simulated' }, false],
-  [{ target: 'shop' }, false],
+  [{ name: 'shop' }, false],
 ] as const)('with %j, it says that a missed budget may pass: %s', async (options, isSaid) => {
   const { text } = await gateOf({ a: [PASS] }, options);
   expect(
@@ -151,31 +165,34 @@ it('links its page to the runs, and lets no text become markup', async () => {
 /** @param scenarios by name: the results of its attempts */
 async function gateOf(
   scenarios: Readonly<Record<string, readonly Partial<Results>[]>>,
-  { CI = '', breaks = [], ...options }: Partial<GateOptions & { CI: string; breaks: string[] }> = {},
+  {
+    CI = '',
+    breaks = [],
+    name,
+    ...options
+  }: Partial<GateOptions & Record<'CI' | 'name', string> & { breaks: string[] }> = {},
 ) {
   const resultsIn = newDirectory();
   const GITHUB_STEP_SUMMARY = path.join(resultsIn, 'summary.txt');
   jest.replaceProperty(process, 'env', { ...process.env, CI, GITHUB_STEP_SUMMARY });
   const write = jest.spyOn(process.stdout, 'write').mockReturnValue(true);
-  const entries = Object.entries(scenarios).map(([name, [...attempts]]) => ({
+  const left = new Map(Object.entries(scenarios).map(([scenario, attempts]) => [scenario, [...attempts]]));
+  const target = {
     name,
-    breaks,
-    run: async () => ({
-      results: { ...sampleResults(), scenario: name, ...attempts.shift() },
-      proofs: [],
-      directory: name,
-    }),
-  }));
-  const { signal } = new AbortController();
-  const about = { backend: 'processes', seed: 7, properties: ['P1', 'P2'] } as const;
-  const { results, directory } = await runGate({
-    ...about,
+    properties: ['P1', 'P2'],
     translations: TRANSLATIONS,
-    entries,
-    resultsIn,
-    signal,
-    ...options,
-  });
+    gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
+    environment: async () => NO_ENGINE,
+  } as unknown as Target;
+  const { signal } = new AbortController();
+  const { results, directory } = await runGateAndReport(
+    { target, backend: 'processes', nodes: null, seed: 7, resultsIn, signal, ...options },
+    async ({ scenario: { name: scenario } }) => {
+      const attempt = left.get(scenario)?.shift();
+      if (attempt === undefined) throw new Error('connect ENOENT /var/run/docker.sock');
+      return { results: { ...sampleResults(), scenario, ...attempt }, proofs: [], directory: scenario };
+    },
+  );
   const read = (file: string): string => readFileSync(path.resolve(directory, file), 'utf8');
   const text = write.mock.calls.map(([written]) => String(written)).join('');
   return {

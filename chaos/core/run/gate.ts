@@ -2,21 +2,24 @@
  * The gate of a target runs every scenario that must pass, one after the other, each on a new cluster. An inconclusive
  * run is repeated once, and both attempts are reported. A run that has failed is never repeated.
  */
-import { appendFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import type { Scenario } from '../scenario/scenario.ts';
+import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
-import type { Attempt, Gate } from '../../report/gate.ts';
-import { renderGateReport } from '../../report/html/gate-report.ts';
-import { renderGateJunit } from '../../report/junit.ts';
-import { Progress } from '../../report/progress.ts';
 import { GATE_VERSION, toldByGate } from './results.ts';
-import type { GateResults, Run } from './results.ts';
-import { renderSummary } from '../../report/summary.ts';
-import { renderGate } from '../../report/text.ts';
-import type { Translations } from '../../report/translation.ts';
-import { describeEnvironment } from '../../backends/docker/environment.ts';
+import type { Attempt, Gate, GateResults, Results, Run } from './results.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
+import { hasLostEngine } from './run.ts';
+import type { RunOptions } from './run.ts';
 import { comparedWith, verdictOfGate } from './verdict.ts';
+
+export interface GateOptions
+  extends GateChoices, SeedChoice, Omit<RunOptions, 'scenario' | 'rounds' | 'durationMs' | 'progress'> {
+  /** only the scenarios that every change must pass */
+  readonly quick?: boolean;
+  /** default: one */
+  readonly roundsOf?: (scenario: Scenario) => number;
+}
 
 export interface GateChoices {
   /** When `CI` is set, only these scenarios may be unsupported. */
@@ -25,53 +28,64 @@ export interface GateChoices {
   readonly failFast?: boolean | undefined;
 }
 
-export interface GateOptions extends GateChoices, Pick<GateResults, 'target' | 'backend' | 'seed'> {
-  readonly entries: readonly Entry[];
-  /** the columns of its table: promises, or the names of checkers */
-  readonly properties: readonly string[];
-  /** scenarios of the whole gate that are not among the entries */
-  readonly leftOut?: readonly string[];
-  readonly translations?: Translations | undefined;
-  readonly resultsIn: string;
-  readonly signal: AbortSignal;
+export interface SeedChoice {
+  readonly seed: number;
+  /** it comes from --seed; default false */
+  readonly isSeedGiven?: boolean;
 }
 
-interface Entry {
-  readonly name: string;
-  /** checkers that are known to fail */
-  readonly breaks?: readonly string[] | undefined;
-  readonly run: (place: {
-    readonly resultsIn: string;
-    readonly progress: (line: string) => void;
-  }) => Promise<Run>;
+interface GateModules {
+  readonly run: (options: RunOptions) => Promise<Run>;
+  readonly progress: {
+    step(line: string): void;
+    ended(run: Pick<Results, 'scenario' | 'verdict' | 'tookMs' | 'reasons'>): void;
+  };
 }
 
-/** Shows its progress and its tables, and writes its reports. @throws what a run throws */
-export async function runGate(options: GateOptions): Promise<Gate> {
-  const { target, entries, allowSkip = [], signal } = options;
+/** Writes results.json, also if the container engine goes away. @throws what its first run throws */
+export async function runGate(options: GateOptions, { run, progress }: GateModules): Promise<Gate> {
+  const { target, backend, quick, allowSkip = [], signal } = options;
   const [startedAt, clock] = [new Date().toISOString(), performance.now()];
-  const gateId = `${target ?? 'gate'}-${newRunId()}`;
+  const gateId = `${target.name ?? 'gate'}-${newRunId()}`;
   const directory = makeRunDirectory(options.resultsIn, gateId);
-  const progress = new Progress(process.stdout, process.env);
   const attempts: Attempt[] = [];
   const allowedSkips: string[] = [];
-  let done = 0;
+  const attempt = async (entry: GateEntry): Promise<Attempt> => {
+    const { scenario, breaks = [] } = entry;
+    const step = (line: string): void => progress.step(`${scenario.name}: ${line}`);
+    const ended = await run({ ...runOf(entry, options), resultsIn: directory, progress: step });
+    const counted = comparedWith(breaks, ended.results);
+    progress.ended({ ...ended.results, ...counted });
+    return { ...ended, ...counted, breaks, isRepeated: false };
+  };
+  const entries = target.gate.filter((entry) => entry.quick === true || quick !== true);
+  const done: GateEntry[] = [];
+  let isCutOff = false;
   for (const entry of entries) {
     if (signal.aborted) break;
-    progress.step(`${(done += 1)}/${entries.length} ${entry.name}`);
-    let last = await attempt(entry, directory, progress);
-    if (last.verdict === 'inconclusive' && !signal.aborted) {
-      attempts.push({ ...last, isRepeated: true });
-      progress.step(`${entry.name} was inconclusive: second and last attempt`);
-      last = await attempt(entry, directory, progress);
+    const { name } = entry.scenario;
+    progress.step(`${done.length + 1}/${entries.length} ${name}`);
+    try {
+      let last = await attempt(entry);
+      done.push(entry);
+      if (last.verdict === 'inconclusive' && !signal.aborted) {
+        attempts.push({ ...last, isRepeated: true });
+        progress.step(`${name} was inconclusive: second and last attempt`);
+        last = await attempt(entry);
+      }
+      attempts.push(last);
+      // Nobody reads the output of a green CI job.
+      const mayBeSkipped = (process.env['CI'] ?? '') === '' || allowSkip.includes(name);
+      if ((isCutOff = hasLostEngine(last.results))) break;
+      if (last.verdict === 'unsupported' && mayBeSkipped) allowedSkips.push(last.results.scenario);
+      else if (last.verdict !== 'pass' && options.failFast === true) break;
+    } catch (error) {
+      isCutOff =
+        attempts.length > 0 && hasLostEngine({ backend, environment: await target.environment(backend) });
+      if (isCutOff) break;
+      throw error;
     }
-    attempts.push(last);
-    // Nobody reads the output of a green CI job.
-    const mayBeSkipped = (process.env['CI'] ?? '') === '' || allowSkip.includes(entry.name);
-    if (last.verdict === 'unsupported' && mayBeSkipped) allowedSkips.push(last.results.scenario);
-    else if (last.verdict !== 'pass' && options.failFast === true) break;
   }
-  progress.release();
   const runs = attempts.map(({ results, directory: place, breaks, verdict, isRepeated }) => ({
     ...toldByGate(results, path.basename(place)),
     ...(breaks.length > 0 && { known: { breaks, verdict } }),
@@ -81,52 +95,34 @@ export async function runGate(options: GateOptions): Promise<Gate> {
   const results: GateResults = {
     version: GATE_VERSION,
     gateId,
-    ...(target !== undefined && { target }),
-    backend: options.backend,
+    ...(target.name !== undefined && { target: target.name }),
+    backend,
     nodes: Math.max(0, ...attempts.map((one) => one.results.nodes.length)),
     seed: options.seed,
     startedAt,
     tookMs: Math.round(performance.now() - clock),
-    verdict: signal.aborted ? stopped : verdictOfGate({ runs, allowedSkips }),
+    verdict: signal.aborted || isCutOff ? stopped : verdictOfGate({ runs, allowedSkips }),
+    ...(isCutOff && { error: 'the container engine went away, so the gate stopped' }),
     runs,
     allowedSkips,
-    notRun: [...entries.slice(done).map(({ name }) => name), ...(options.leftOut ?? [])],
-    environment: await describeEnvironment(options.backend === 'containers', []),
+    notRun: target.gate.filter((entry) => !done.includes(entry)).map(({ scenario }) => scenario.name),
+    environment: (isCutOff && attempts[0]?.results.environment) || (await target.environment(backend)),
   };
-  return report({ results, attempts, properties: options.properties, directory }, options.translations);
+  writeJson(directory, FILES.results, results);
+  return { results, attempts, properties: target.properties, directory };
 }
 
-async function attempt(
-  { name, breaks = [], run }: Entry,
-  resultsIn: string,
-  progress: Progress,
-): Promise<Attempt> {
-  const ended = await run({ resultsIn, progress: (line) => progress.step(`${name}: ${line}`) });
-  const { verdict, reasons } = comparedWith(breaks, ended.results);
-  progress.ended({ ...ended.results, verdict, reasons: reasons });
-  return { ...ended, breaks, verdict, reasons, isRepeated: false };
-}
-
-function report(gate: Gate, translations?: Translations): Gate {
-  writeJson(gate.directory, FILES.results, gate.results);
-  writeFileSync(path.join(gate.directory, FILES.junit), renderGateJunit(gate));
-  writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate, translations));
-  process.stdout.write(renderGate(gate));
-  const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
-  if (summary !== '') appendFileSync(summary, renderSummary(gate));
-  return gate;
-}
-
-export interface SeedChoice {
-  readonly seed: number;
-  /** it comes from --seed; default false */
-  readonly isSeedGiven?: boolean;
-}
-
-/** --seed comes first, then the scenario's own seed, then the random one. */
-export function seedOf(
-  scenario: { readonly seed?: number | undefined },
-  { seed, isSeedGiven = false }: SeedChoice,
-): number {
-  return isSeedGiven ? seed : (scenario.seed ?? seed);
+/** The run of an entry. What the user has chosen comes before what the entry says. */
+export function runOf(
+  { scenario, nodes = null }: GateEntry,
+  options: GateOptions,
+): Omit<RunOptions, 'progress'> {
+  return {
+    ...options,
+    scenario,
+    nodes: options.nodes ?? nodes,
+    seed: options.isSeedGiven === true ? options.seed : (scenario.seed ?? options.seed),
+    rounds: options.roundsOf?.(scenario) ?? 1,
+    durationMs: null,
+  };
 }

@@ -7,15 +7,17 @@ import type { HistoryLine } from '../history/line.ts';
 import type { Properties } from '../history/properties.ts';
 import { Tally } from '../history/tally.ts';
 import type { Measurement } from '../lab.ts';
-import type { Dialect } from '../scenario/scenario.ts';
+import type { TargetSchema } from '../scenario/scenario.ts';
 
 /** The checkers of a run. No exception can switch off the last two. */
 export function checkersOf(
-  dialect: Pick<Dialect, 'checkersOf'>,
+  { workloads }: Pick<TargetSchema, 'workloads'>,
   { claims, exceptions }: Properties,
 ): readonly Checker[] {
   return [
-    ...dialect.checkersOf(claims).filter(({ name }) => !Object.hasOwn(exceptions, name)),
+    ...workloads
+      .flatMap((workload) => workload.checkers(claims))
+      .filter(({ name }) => !Object.hasOwn(exceptions, name)),
     limits,
     staysUp,
   ];

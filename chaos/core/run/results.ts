@@ -164,6 +164,8 @@ export const GateResults = z.strictObject({
   startedAt: z.string().max(40),
   tookMs: Milliseconds,
   verdict: Verdict,
+  /** why it stopped before its end, if no run is to blame */
+  error: Text.optional(),
   runs: z
     .array(
       z.strictObject({
@@ -200,5 +202,24 @@ export function toldByGate(
 export interface Run {
   readonly results: Results;
   readonly proofs: readonly Proof[];
+  readonly directory: string;
+}
+
+/** One run of one scenario of a gate. */
+export interface Attempt extends Run {
+  /** checkers that are known to fail */
+  readonly breaks: readonly string[];
+  /** how it counts for the gate: with `breaks`, it passes if exactly these failed */
+  readonly verdict: Verdict;
+  readonly reasons: readonly string[];
+  /** it was inconclusive, and the next attempt counts instead */
+  readonly isRepeated: boolean;
+}
+
+export interface Gate {
+  readonly results: GateResults;
+  readonly attempts: readonly Attempt[];
+  /** promises, or the names of checkers */
+  readonly properties: readonly string[];
   readonly directory: string;
 }

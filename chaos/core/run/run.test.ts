@@ -25,11 +25,11 @@ function played(name: string, more: Partial<RunOptions> = {}) {
 }
 
 describe('a run that the lab cannot finish', () => {
-  const open: Target['open'] = async (options) => {
-    const opened = await LATTICE.open(options);
-    const recover = (): Promise<void> => Promise.reject(new FaultError('the lab is in trouble'));
-    return { ...opened, driver: (...all) => Object.assign(opened.driver(...all), { recover }) };
-  };
+  const recover = (): Promise<void> => Promise.reject(new FaultError('the lab is in trouble'));
+  const troubled = (...checkers: readonly Checker[]): Target => ({
+    ...LATTICE,
+    workloads: [...LATTICE.workloads, { name: 'more', checkers: () => checkers, open: () => ({ recover }) }],
+  });
   const broken: Checker = {
     name: 'broken',
     claim: 'it holds',
@@ -37,12 +37,12 @@ describe('a run that the lab cannot finish', () => {
   };
 
   it('fails if any checker has seen a violation', async () => {
-    const { results } = await played('p2p-cut', { target: { ...LATTICE, open, checkersOf: () => [broken] } });
+    const { results } = await played('p2p-cut', { target: troubled(broken) });
     expect(results.verdict).toBe('fail');
   });
 
   it('does not accuse sound nodes', async () => {
-    const { results } = await played('p2p-cut', { target: { ...LATTICE, open } });
+    const { results } = await played('p2p-cut', { target: troubled() });
     expect(results).toMatchObject({ verdict: 'inconclusive', checks: [] });
   });
 

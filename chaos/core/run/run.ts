@@ -1,5 +1,5 @@
 /**
- * Runs one scenario on one target: start the cluster, play, judge, report, and clean up in any case, also after an
+ * Runs one scenario on one target: start the cluster, play, judge, and clean up in any case, also after an
  * interruption. The cluster is closed before the verdict, so that anything left behind counts.
  */
 import { writeFileSync } from 'node:fs';
@@ -13,20 +13,21 @@ import { poll } from '../util/poll.ts';
 import { Secrets } from '../util/secrets.ts';
 import { seeded } from '../util/seeded.ts';
 import { MACHINE_TIME } from '../util/time.ts';
-import type { Driver } from '../driver.ts';
-import { playSchedule } from '../nemesis/play.ts';
+import { runClients } from '../workload.ts';
+import type { Clients } from '../workload.ts';
+import type { HistoryLine } from '../history/line.ts';
+import { Nemesis } from '../nemesis/nemesis.ts';
+import { play } from '../nemesis/play.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
 import type { AnyCluster, Lab, Measurement } from '../lab.ts';
 import { VERSION } from './results.ts';
-import type { Order, Proof, Run } from './results.ts';
-import { TimelineOf } from '../../report/timeline-of.ts';
+import type { EvidenceFile, Order, Proof, Results, Run } from './results.ts';
 import { trouble } from './trouble.ts';
 import type { Trouble, TroubleKind } from './trouble.ts';
 import type { Scenario, ScheduleOptions } from '../scenario/scenario.ts';
-import { describeEnvironment } from '../../backends/docker/environment.ts';
 import { checkersOf, Judgement } from './judgement.ts';
-import { leaveReports } from '../../report/leave.ts';
+import { unprovenOf, verdictOf } from './verdict.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import type { Opened, Target } from '../target.ts';
 
@@ -46,14 +47,16 @@ export interface RunOptions {
   readonly progress: (line: string) => void;
   /** real nodes must meet their budgets, and not only the generous limits */
   readonly strictTiming?: boolean;
-  /** Replaces the scenario's steps, which then only prepare the cluster. `record` writes down those that it plays. */
-  readonly act?: (lab: Lab, driver: Driver, record: (steps: Schedule['steps']) => void) => Promise<void>;
+  /** gets every line of the history */
+  readonly listener?: (line: HistoryLine) => void;
+  /** Replaces the scenario's steps, which then only prepare the cluster. Faults that it leaves in force are healed. */
+  readonly act?: (nemesis: Nemesis, clients: readonly Clients[]) => Promise<void>;
 }
 
 /** The engine may report the end of a container later than the node's first failed answer. */
 const DEATH_TOLD_MS = 2_000;
 
-/** @throws BackendUnavailableError, ResultsUnwritableError */
+/** Writes the history, the schedule, the results and the logs. @throws BackendUnavailableError, ResultsUnwritableError */
 export function run(options: RunOptions): Promise<Run> {
   return new Running(options).toEnd();
 }
@@ -67,6 +70,11 @@ export function scheduleOf(
   return scenario.schedule({ layout: target.layout(nodes), seed, rounds, durationMs, supports });
 }
 
+/** Whether it ran on containers, and their engine did not answer in the end. */
+export function hasLostEngine({ backend, environment }: Pick<Results, 'backend' | 'environment'>): boolean {
+  return backend === 'containers' && environment.engine === null;
+}
+
 class Running {
   readonly #options: RunOptions;
   readonly #runId = newRunId();
@@ -76,7 +84,6 @@ class Running {
   readonly #directory: string;
   readonly #history: History;
   readonly #judgement: Judgement;
-  readonly #timeline: TimelineOf;
   readonly #secrets = new Secrets();
   readonly #proofs: Proof[] = [];
   readonly #troubles: Trouble[] = [];
@@ -92,9 +99,8 @@ class Running {
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
     this.#history = new History(path.join(this.#directory, FILES.history));
     this.#judgement = new Judgement(checkersOf(target, scenario), this.#nodes);
-    this.#timeline = new TimelineOf(this.#nodes);
     this.#history.listen((line) => this.#judgement.take(line));
-    this.#history.listen((line) => this.#timeline.take(line));
+    if (options.listener !== undefined) this.#history.listen(options.listener);
   }
 
   async toEnd(): Promise<Run> {
@@ -112,28 +118,44 @@ class Running {
     if (signal.reason instanceof UncaughtError)
       this.#troubles.push(trouble('harness', signal.reason.message));
     const interrupted = isCutShort && isInterrupted(signal);
+    const environment = await target.environment(backend, this.#opened?.images);
+    // Then the nodes were out of reach, so a timeout or an error says nothing about them.
+    const isCutOff = hasLostEngine({ backend, environment });
+    if (isCutOff) this.#troubles.splice(0, Infinity, trouble('harness', 'the container engine went away'));
     const { tally, measurements } = this.#judgement;
-    return leaveReports(this.#directory, {
+    const [proofs, troubles] = [
+      this.#secrets.redactAll(this.#proofs),
+      this.#secrets.redactAll(this.#troubles),
+    ];
+    const checks = isCutOff ? [] : this.#judgement.checks(!interrupted && troubles.length === 0);
+    const findings = { checks, proofs, troubles, ...this.#cleanUp, faults: tally.faults, interrupted };
+    const results: Results = {
+      version: VERSION,
       runId: this.#runId,
-      scenario: { name: this.#name, says: scenario.says },
+      scenario: this.#name,
       ...(target.name !== undefined && { target: target.name }),
-      translations: target.translations,
-      order: { backend, rounds, seed },
+      says: scenario.says,
+      backend,
       nodes: this.#nodes,
+      rounds,
+      seed,
       startedAt,
       tookMs: Math.round(performance.now() - clock),
-      environment: await describeEnvironment(backend === 'containers', this.#opened?.images ?? []),
-      checks: this.#judgement.checks(!interrupted && this.#troubles.length === 0),
-      exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
-      measurements,
+      ...verdictOf(findings),
+      unproven: unprovenOf(findings)[0] ?? null,
       writes: tally.counts,
-      faults: tally.faults,
-      proofs: this.#secrets.redactAll(this.#proofs),
-      troubles: this.#secrets.redactAll(this.#troubles),
-      cleanUp: this.#cleanUp,
+      // JSON has no Infinity, so "never" is stored as null.
+      measurements: measurements.map((one) => ({ ...one, ms: Number.isFinite(one.ms) ? one.ms : null })),
+      checks,
+      exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
+      troubles: troubles.map(({ said }) => said),
       interrupted,
-      timeline: this.#timeline.timeline(),
-    });
+      cleanUp: this.#cleanUp,
+      environment,
+    };
+    writeJson(this.#directory, FILES.results, results);
+    writeJson(this.#directory, FILES.evidence, { version: VERSION, proofs } satisfies EvidenceFile);
+    return { results, proofs, directory: this.#directory };
   }
 
   async #play(): Promise<void> {
@@ -171,13 +193,24 @@ class Running {
       time: cluster.time ?? MACHINE_TIME,
       random: seeded(seed),
       signal,
+      secrets: this.#secrets,
       progress,
       measured: (measurement) => this.#measured(measurement),
       proof: (what, evidence) => this.#proofs.push({ what, at: history.now(), evidence }),
     };
-    const [driver, { act }] = [this.#opened.driver(lab, schedule), this.#options];
-    const record = (steps: Schedule['steps']): void => this.#writeOrder({ ...schedule, steps });
-    await playSchedule(lab, driver, schedule, act && (() => act(lab, driver, record)));
+    const { act } = this.#options;
+    const clients = target.workloads.flatMap((workload) => workload.open(lab, schedule) ?? []);
+    const played = (steps: Schedule['steps']): void => this.#writeOrder({ ...schedule, steps });
+    const nemesis = new Nemesis(lab, clients, act && { played });
+    try {
+      nemesis.require(schedule.steps);
+      await runClients(lab, clients, async () => {
+        if (act !== undefined) played([]);
+        await (act?.(nemesis, clients) ?? play(nemesis, schedule.steps)).finally(() => nemesis.end());
+      });
+    } finally {
+      for (const one of clients.toReversed()) await one.close?.();
+    }
   }
 
   #writeOrder(whole: Schedule): void {

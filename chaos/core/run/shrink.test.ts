@@ -3,6 +3,7 @@ import { judged } from '../checker.ts';
 import { isolate } from '../grudges.ts';
 import { LATTICE } from '../../lattice/target.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
+import { run } from './run.ts';
 import { shrinkRun } from './shrink.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
 
@@ -36,20 +37,29 @@ it('a failed run becomes the one fault that fails it', async () => {
     { id: 1, at: 4_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node2'] } },
     { id: 2, at: 9_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node3'] } },
   ]);
-  const { schedule: smallest, runs } = await shrinkRun({
-    target: { ...LATTICE, checkersOf: () => [neverKilled] },
-    scenario: { name: 'three-steps', says: '', claims: {}, exceptions: {}, schedule: () => schedule },
-    failed: ['never-killed'],
-    runsMax: 12,
-    backend: 'simulated',
-    nodes: 3,
-    rounds: 1,
-    durationMs: null,
-    seed: 1,
-    resultsIn: place,
-    signal: new AbortController().signal,
-    progress: () => undefined,
-  });
+  const { schedule: smallest, runs } = await shrinkRun(
+    {
+      target: {
+        ...LATTICE,
+        workloads: LATTICE.workloads.map((one, i) => ({
+          ...one,
+          checkers: () => (i === 0 ? [neverKilled] : []),
+        })),
+      },
+      scenario: { name: 'three-steps', says: '', claims: {}, exceptions: {}, schedule: () => schedule },
+      failed: ['never-killed'],
+      runsMax: 12,
+      backend: 'simulated',
+      nodes: 3,
+      rounds: 1,
+      durationMs: null,
+      seed: 1,
+      resultsIn: place,
+      signal: new AbortController().signal,
+      progress: () => undefined,
+    },
+    run,
+  );
   expect(smallest.steps.map(({ id }) => id)).toEqual([1]);
   expect(smallest.steps[0]?.holdMs).toBeLessThan(HOLD_MS);
   expect(runs).toBeLessThanOrEqual(12);

@@ -2,7 +2,7 @@
 import { shrinkSchedule } from '../nemesis/shrink.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import type { Results, Run } from './results.ts';
-import { run, scheduleOf } from './run.ts';
+import { scheduleOf } from './run.ts';
 import type { RunOptions } from './run.ts';
 
 export interface ShrinkOptions extends RunOptions {
@@ -20,7 +20,10 @@ export interface Shrunk {
   readonly errors: readonly Run[];
 }
 
-export async function shrinkRun(options: ShrinkOptions): Promise<Shrunk> {
+export async function shrinkRun(
+  options: ShrinkOptions,
+  run: (options: RunOptions) => Promise<Run>,
+): Promise<Shrunk> {
   const { failed, runsMax, progress } = options;
   let smallest: Run | null = null;
   const errors: Run[] = [];

@@ -11,9 +11,10 @@ import type { Schedule } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { fileStep, plannedOf, schemaOf } from './file-step.ts';
 import type { FileStep } from './file-step.ts';
-import type { Dialect, Layout, Scenario } from './scenario.ts';
+import type { TargetSchema, Layout, Scenario } from './scenario.ts';
 import { scheduled } from './scheduled.ts';
 import type { Scheduled } from './scheduled.ts';
+import type { Workload } from '../workload.ts';
 import { verbsOf } from './verbs.ts';
 
 /** `claims` and `except` as a file has them. */
@@ -34,22 +35,22 @@ const NO_REASON = 'withdrawn with `false`, without a reason';
 /** @param nodes the size of the cluster that the file must fit; null: the target's default. @throws BadFileError */
 export function readScenarioFile(
   file: string,
-  dialect: Dialect,
+  target: TargetSchema,
   nodes: number | null,
   source = readText(file),
 ): ScenarioFile {
-  const layout = dialect.layout(nodes);
+  const layout = target.layout(nodes);
   const fitting = z
-    .array(fileStep(verbsOf(dialect), layout))
+    .array(fileStep(verbsOf(target), layout))
     .min(1)
     .max(100)
     .superRefine((steps, context) => {
-      const problem = context.issues.length === 0 ? problemOf(steps, dialect, layout) : null;
+      const problem = context.issues.length === 0 ? problemOf(steps, target, layout) : null;
       if (problem === null) return;
-      const first = steps.findIndex((_, i) => problemOf(steps.slice(0, i + 1), dialect, layout) === problem);
+      const first = steps.findIndex((_, i) => problemOf(steps.slice(0, i + 1), target, layout) === problem);
       context.addIssue({ code: 'custom', path: [first], message: problem });
     });
-  const parsed = parseText(source, fileSchema(dialect, fitting), file);
+  const parsed = parseText(source, fileSchema(target, fitting), file);
   const { name, hypothesis, steps, claims, except, seed, ...settings } = parsed;
   const says = hypothesis ?? name;
   return { name, says, claims, except, seed, source, settings, steps: (cast) => plannedOf(steps, cast) };
@@ -80,38 +81,44 @@ export function propertiesOf(statements: readonly Stated[]): Properties {
   return { claims: Object.fromEntries(claims), exceptions: Object.fromEntries(exceptions) };
 }
 
+/** The fields of `claims`. */
+export function claimsOf({ workloads }: Pick<TargetSchema, 'workloads'>): NonNullable<Workload['claims']> {
+  return Object.fromEntries(workloads.flatMap(({ claims = {} }) => Object.entries(claims)));
+}
+
 /** The schema of `except`: a reason for each checker that is switched off. */
-export function exceptSchema(dialect: Pick<Dialect, 'claims' | 'checkersOf'>) {
-  const names = [...Object.keys(dialect.claims), ...dialect.checkersOf({}).map(({ name }) => name)];
+export function exceptSchema(target: Pick<TargetSchema, 'workloads'>) {
+  const always = target.workloads.flatMap((workload) => workload.checkers({}));
+  const names = [...Object.keys(claimsOf(target)), ...always.map(({ name }) => name)];
   const reason = z.string('must be a reason').trim().min(1).max(1_000).optional();
   return z.strictObject(Object.fromEntries(names.map((name) => [name, reason]))).default({});
 }
 
 /** JSON Schema of a scenario file, for editors. */
-export function jsonSchemaOf(dialect: Dialect): object {
-  const step = z.union(Array.from(verbsOf(dialect), ([name, verb]) => schemaOf(name, verb)));
-  return z.toJSONSchema(fileSchema(dialect, z.array(step)), { io: 'input' });
+export function jsonSchemaOf(target: TargetSchema): object {
+  const step = z.union(Array.from(verbsOf(target), ([name, verb]) => schemaOf(name, verb)));
+  return z.toJSONSchema(fileSchema(target, z.array(step)), { io: 'input' });
 }
 
-function fileSchema<Steps extends z.ZodType>(dialect: Dialect, steps: Steps) {
+function fileSchema<Steps extends z.ZodType>(target: TargetSchema, steps: Steps) {
   return z.strictObject({
-    ...(dialect.settings as Record<never, never>),
+    ...(target.settings as Record<never, never>),
     name: Name,
     hypothesis: z.string().min(1).max(1_000).optional(),
     steps,
-    claims: z.strictObject(dialect.claims).default({}),
-    except: exceptSchema(dialect),
+    claims: z.strictObject(claimsOf(target)).default({}),
+    except: exceptSchema(target),
     seed: z.int().min(0).max(0xffff_ffff).optional().describe('--seed overrides it; default: a random one'),
   });
 }
 
-function problemOf(steps: readonly FileStep[], dialect: Dialect, layout: Layout): string | null {
+function problemOf(steps: readonly FileStep[], target: TargetSchema, layout: Layout): string | null {
   const trial = scheduled({ name: '', says: '', steps: (cast) => plannedOf(steps, cast) });
   try {
     const schedule = trial.schedule({ layout, seed: 0, rounds: 1, durationMs: null, supports: () => null });
     if (schedule.steps.length > STEPS_MAX)
       return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
-    return roundsOf(schedule).flatMap((round) => dialect.problemOf?.(round) ?? [])[0] ?? null;
+    return roundsOf(schedule).flatMap((round) => target.problemOf?.(round) ?? [])[0] ?? null;
   } catch (error) {
     // A larger cluster may fit.
     if (error instanceof ScenarioUnsupportedError) return null;

@@ -1,8 +1,8 @@
 /** A scenario: a schedule made from a seed, and the properties that the run must have. */
 import type { z } from 'zod';
-import type { Checker } from '../checker.ts';
+import type { Workload } from '../workload.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
-import type { Claims, Properties } from '../history/properties.ts';
+import type { Properties } from '../history/properties.ts';
 import type { Schedule, Step } from '../nemesis/schedule.ts';
 
 export interface Scenario extends Properties {
@@ -39,18 +39,14 @@ export interface Layout {
   readonly ports: readonly string[];
 }
 
-/** What a target adds to the scenario format. */
-export interface Dialect {
+/** The part of a target that gives a scenario file its meaning. */
+export interface TargetSchema {
   /** @param nodes how many serve clients; null: the target's default */
   layout(nodes: number | null): Layout;
-  /** the fields of `claims`: `true` or a budget makes a claim, and `false` withdraws it */
-  readonly claims: Readonly<Record<string, z.ZodType<boolean | number | undefined>>>;
-  /** the checkers of a run with these claims */
-  checkersOf(claims: Claims): readonly Checker[];
-  /** further fields of a file, which the driver finds in the schedule */
-  readonly settings: z.ZodRawShape;
-  /** further verbs, each with its fields; the driver performs them */
-  readonly actions: Readonly<Record<string, { readonly fields: z.ZodRawShape }>>;
+  /** in the order in which they start; they bring the claims and the checkers */
+  readonly workloads: readonly Workload[];
+  /** further fields of a file, which the workloads find in the schedule */
+  readonly settings?: z.ZodRawShape;
   /** @returns why the target cannot play these steps of one round; null: it can */
   problemOf?(steps: readonly Step[]): string | null;
 }

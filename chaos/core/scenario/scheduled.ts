@@ -8,7 +8,7 @@ import type { Scenario, ScheduleOptions } from './scenario.ts';
 export interface Scheduled extends Partial<Properties> {
   readonly name: string;
   readonly says: string;
-  /** see `Dialect` */
+  /** see `TargetSchema` */
   readonly settings?: Schedule['settings'];
   /** in any order */
   readonly steps: (cast: Cast) => readonly Planned[];

@@ -9,7 +9,7 @@ import { ports } from '../../faults/schema.ts';
 import type { Grudges } from '../../faults/schema.ts';
 import { Duration } from '../util/files.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
-import type { Dialect } from './scenario.ts';
+import type { TargetSchema } from './scenario.ts';
 import type { Cast, Deed } from './scheduled.ts';
 
 export interface Verb {
@@ -60,7 +60,7 @@ const SHORT: Readonly<Record<string, Verb>> = {
   ),
 };
 
-export function verbsOf({ actions }: Pick<Dialect, 'actions'>): ReadonlyMap<string, Verb> {
+export function verbsOf({ workloads }: Pick<TargetSchema, 'workloads'>): ReadonlyMap<string, Verb> {
   const kinds = FaultSpec.options.flatMap((schema): (readonly [string, Verb])[] => {
     const kind = schema.shape.kind.value;
     const { kind: _, nodes: takesNodes, ...fields }: z.ZodRawShape = schema.shape;
@@ -71,10 +71,12 @@ export function verbsOf({ actions }: Pick<Dialect, 'actions'>): ReadonlyMap<stri
       ? []
       : [[kind, { fields, isForAll: takesNodes === undefined, deed }]];
   });
-  const own = Object.entries(actions).map(([action, { fields }]): readonly [string, Verb] => [
-    action,
-    { fields, deed: (nodes, given) => ({ action, nodes, fields: given }) },
-  ]);
+  const own = workloads
+    .flatMap(({ actions = {} }) => Object.entries(actions))
+    .map(([action, { fields }]): readonly [string, Verb] => [
+      action,
+      { fields, deed: (nodes, given) => ({ action, nodes, fields: given }) },
+    ]);
   return new Map([...kinds, ...Object.entries(SHORT), ...own]);
 }
 

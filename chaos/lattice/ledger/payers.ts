@@ -7,7 +7,7 @@ import { homeOf, type Payment } from './ledger-lines.ts';
 import { jsonOrText } from '../../core/util/json.ts';
 import { poll } from '../../core/util/poll.ts';
 import { oneOf, shuffled } from '../../core/util/seeded.ts';
-import type { Hold } from '../../core/driver.ts';
+import type { Hold } from '../../core/workload.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../../core/lab.ts';
 import type { Stage } from '../stage.ts';
 import { Loops } from '../workloads/workload.ts';

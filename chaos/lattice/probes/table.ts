@@ -2,7 +2,7 @@
 import type { FaultName } from '../../faults/registry.ts';
 import type { Claims } from '../../core/history/properties.ts';
 import type { LineOf } from '../../core/history/line.ts';
-import type { Injection } from '../../core/driver.ts';
+import type { Injection } from '../../core/workload.ts';
 import type { Play } from '../steps.ts';
 import { forgery } from './forgery.ts';
 import { fullDisk } from './full-disk.ts';

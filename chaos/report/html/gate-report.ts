@@ -1,7 +1,8 @@
 /** The page of a gate: its verdict and its tables, with links to the reports of its runs. */
 import path from 'node:path';
 import { remarksOf, tablesOf, totalOf } from '../gate.ts';
-import type { Cell, Gate, Table } from '../gate.ts';
+import type { Cell, Table } from '../gate.ts';
+import type { Gate } from '../../core/run/results.ts';
 import type { Translations } from '../translation.ts';
 import { both, said, VERDICT_WORDS } from './bilingual.ts';
 import { environmentFacts } from './environment.ts';

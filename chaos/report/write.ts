@@ -1,0 +1,41 @@
+/** Runs and gates together with their reports: progress and tables on the terminal, report.html and junit.xml. */
+import { appendFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { runGate } from '../core/run/gate.ts';
+import type { GateOptions } from '../core/run/gate.ts';
+import type { Gate, Run } from '../core/run/results.ts';
+import { FILES } from '../core/run/run-directory.ts';
+import { run } from '../core/run/run.ts';
+import type { RunOptions } from '../core/run/run.ts';
+import { renderGateReport } from './html/gate-report.ts';
+import { renderReport } from './html/run-report.ts';
+import { renderGateJunit, renderJunit } from './junit.ts';
+import { Progress } from './progress.ts';
+import { renderSummary } from './summary.ts';
+import { renderGate } from './text.ts';
+import { TimelineOf } from './timeline-of.ts';
+
+/** As `run`, and writes the reports into its directory. */
+export async function runAndReport(options: RunOptions): Promise<Run> {
+  const { target, nodes } = options;
+  const timeline = new TimelineOf(target.layout(nodes).nodes);
+  const ended = await run({ ...options, listener: (line) => timeline.take(line) });
+  const { results, proofs, directory } = ended;
+  const [evidence, { translations }] = [{ version: results.version, proofs }, target];
+  const page = renderReport({ results, evidence, timeline: timeline.timeline(), translations });
+  writeFileSync(path.join(directory, FILES.junit), renderJunit([ended]));
+  writeFileSync(path.join(directory, FILES.report), page);
+  return ended;
+}
+
+/** As `runGate`. Shows its progress and its tables, and writes the reports into its directory. */
+export async function runGateAndReport(options: GateOptions, runOne = runAndReport): Promise<Gate> {
+  const progress = new Progress(process.stdout, process.env);
+  const gate = await runGate(options, { run: runOne, progress }).finally(() => progress.release());
+  writeFileSync(path.join(gate.directory, FILES.junit), renderGateJunit(gate));
+  writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate, options.target.translations));
+  process.stdout.write(renderGate(gate));
+  const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
+  if (summary !== '') appendFileSync(summary, renderSummary(gate));
+  return gate;
+}
