@@ -108,7 +108,14 @@ module.exports = {
       name: 'dashboard-imports-types-and-schemas',
       severity: 'error',
       from: { path: '^dashboard/' },
-      to: { path: '^(node|chaos|sim|bench|scripts)/', pathNot: ['^node/http/schemas', folder('protocol')] },
+      to: { path: '^(node|sim|bench|scripts)/', pathNot: ['^node/http/schemas', folder('protocol')] },
+    },
+    {
+      name: 'only-the-demo-server-uses-the-lab',
+      comment: 'the rest of dashboard/ also runs in a browser',
+      severity: 'error',
+      from: { path: '^dashboard/', pathNot: '^dashboard/server/' },
+      to: { path: '^(chaos|dashboard/server)/' },
     },
     {
       name: 'the-client-stands-alone',

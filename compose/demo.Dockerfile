@@ -14,4 +14,4 @@ COPY chaos chaos
 # The page is built with the image: the container's own files are read-only.
 RUN node --input-type=module -e "await (await import('/room/dashboard/build.ts')).buildPage()"
 EXPOSE 7000
-ENTRYPOINT ["node", "chaos/demo/main.ts", "--cluster", "compose", "--port", "7000"]
+ENTRYPOINT ["node", "dashboard/server/main.ts", "--cluster", "compose", "--port", "7000"]

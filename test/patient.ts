@@ -7,7 +7,7 @@ export const PATIENT = [
   'chaos/cli/without-engine.test.ts',
   'chaos/api/lab.test.ts',
   'chaos/cli/clean.test.ts',
-  'chaos/demo/room/room.test.ts',
+  'dashboard/server/room.test.ts',
   'chaos/main.test.ts',
   'chaos/mishaps.test.ts',
   'chaos/pack/cosign.test.ts',

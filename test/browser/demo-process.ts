@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../../chaos/core/util/poll.ts';
 
-const MAIN = fileURLToPath(new URL('../../chaos/demo/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../dashboard/server/main.ts', import.meta.url));
 /** Five nodes on a busy machine, and the page's first build. */
 const START_BUDGET_MS = 120_000;
 

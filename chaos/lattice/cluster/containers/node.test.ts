@@ -1,6 +1,6 @@
 import type { ViewEvent } from '../../../../dashboard/view.ts';
-import { Clients } from '../../../demo/clients.ts';
-import { watchCluster } from '../../../demo/watch.ts';
+import { Clients } from '../../../../dashboard/server/clients.ts';
+import { watchCluster } from '../../../../dashboard/server/watch.ts';
 import type { Cluster } from '../open.ts';
 import { answers } from '../ask-node.ts';
 import { LatticeNode, type LatticeModules } from './node.ts';

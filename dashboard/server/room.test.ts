@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
-import type { RoomEvent } from '../../../dashboard/room/model.ts';
-import { faultsInForce } from '../../../dashboard/room/reduce.ts';
-import { poll } from '../../core/util/poll.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import { openCluster } from '../../lattice/cluster/open.ts';
-import { Ledger } from '../../lattice/ledger/sites.ts';
+import type { RoomEvent } from '../room/model.ts';
+import { faultsInForce } from '../room/reduce.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { openCluster } from '../../chaos/lattice/cluster/open.ts';
+import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { Audit } from './audit.ts';
 import { layoutOf } from './layout.ts';
 import { ISSUED } from './payers.ts';

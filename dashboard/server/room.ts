@@ -2,19 +2,19 @@
  * The control room behind the page: it watches a cluster, lets payers use its ledger, and carries out the page's
  * commands. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
-import { errorMessage } from '../../core/util/error-message.ts';
-import { poll } from '../../core/util/poll.ts';
-import type { Command } from '../../../dashboard/room/commands.ts';
-import type { ConflictView, Layout, RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
-import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
-import type { StatusSnapshot } from '../../../dashboard/view.ts';
-import type { ClusterNode } from '../../core/cluster.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import type { EntryResponse } from '../../../node/http/schemas.ts';
-import type { Ledger } from '../../lattice/ledger/sites.ts';
-import { Clients } from '../clients.ts';
-import { pause, until } from '../patience.ts';
-import { watchCluster } from '../watch.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
+import type { Command } from '../room/commands.ts';
+import type { ConflictView, Layout, RoomEvent, RoomView } from '../room/model.ts';
+import { emptyRoom, reduceRoom } from '../room/reduce.ts';
+import type { StatusSnapshot } from '../view.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { EntryResponse } from '../../node/http/schemas.ts';
+import type { Ledger } from '../../chaos/lattice/ledger/sites.ts';
+import { Clients } from './clients.ts';
+import { pause, until } from './patience.ts';
+import { watchCluster } from './watch.ts';
 import { auditLedger } from './audit.ts';
 import { gatherEvidence } from './evidence.ts';
 import { Harm } from './harm.ts';

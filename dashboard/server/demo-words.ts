@@ -1,5 +1,5 @@
 /** The texts of the demo in the terminal, in both languages. */
-import type { Language } from '../../dashboard/language.ts';
+import type { Language } from '../language.ts';
 
 export interface DemoWords {
   readonly help: string;

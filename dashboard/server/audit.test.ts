@@ -1,5 +1,5 @@
 /** The room's checks, on a stand-in for the ledger in which each test plants a bug. */
-import type { Ledger, Transfer } from '../../lattice/ledger/sites.ts';
+import type { Ledger, Transfer } from '../../chaos/lattice/ledger/sites.ts';
 import { auditLedger } from './audit.ts';
 import { ISSUED } from './payers.ts';
 import { Tally } from './tally.ts';

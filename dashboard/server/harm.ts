@@ -2,16 +2,16 @@
  * The active faults of the control room. It injects, checks and lifts them one at a time, in the order of the requests,
  * so that two faults never change one link at the same time. The faults themselves are the lab's (chaos/faults).
  */
-import { errorMessage } from '../../core/util/error-message.ts';
-import type { CutLung, FaultDeed, FaultView, RoomEvent } from '../../../dashboard/room/model.ts';
-import type { ClusterNode } from '../../core/cluster.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import { isCut, split } from '../../core/grudges.ts';
-import type { Evidence, Fault } from '../../core/fault.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
-import { coversPort, onLungs } from '../../faults/schema.ts';
-import { hold } from '../../core/nemesis/hold.ts';
-import type { Held } from '../../core/nemesis/hold.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import type { CutLung, FaultDeed, FaultView, RoomEvent } from '../room/model.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { isCut, split } from '../../chaos/core/grudges.ts';
+import type { Evidence, Fault } from '../../chaos/core/fault.ts';
+import type { FaultSpec } from '../../chaos/faults/registry.ts';
+import { coversPort, onLungs } from '../../chaos/faults/schema.ts';
+import { hold } from '../../chaos/core/nemesis/hold.ts';
+import type { Held } from '../../chaos/core/nemesis/hold.ts';
 import { RoomRefusal } from './server.ts';
 
 interface ActiveFault {

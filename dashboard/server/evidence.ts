@@ -5,12 +5,12 @@
  */
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
-import type { RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
-import { faultsInForce } from '../../../dashboard/room/reduce.ts';
-import type { StateResponse } from '../../../node/http/schemas.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import type { Ledger } from '../../lattice/ledger/sites.ts';
-import type { Clients } from '../clients.ts';
+import type { RoomEvent, RoomView } from '../room/model.ts';
+import { faultsInForce } from '../room/reduce.ts';
+import type { StateResponse } from '../../node/http/schemas.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { Ledger } from '../../chaos/lattice/ledger/sites.ts';
+import type { Clients } from './clients.ts';
 import { auditLedger } from './audit.ts';
 import type { Audit } from './audit.ts';
 import type { KeptEvidence } from './harm.ts';

@@ -1,8 +1,8 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
-import type { RoomEvent, TourStepName } from '../../../dashboard/room/model.ts';
-import { emptyRoom, faultsInForce } from '../../../dashboard/room/reduce.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
+import type { RoomEvent, TourStepName } from '../room/model.ts';
+import { emptyRoom, faultsInForce } from '../room/reduce.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { FaultSpec } from '../../chaos/faults/registry.ts';
 import { Harm } from './harm.ts';
 import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
@@ -10,7 +10,7 @@ import type { RoomModules } from './room.ts';
 import { RoomRefusal } from './server.ts';
 import { Tour } from './tour.ts';
 import type { TourModules } from './tour.ts';
-import { until } from '../patience.ts';
+import { until } from './patience.ts';
 
 const LAYOUT = layoutOf(['node1', 'node2', 'node3'], []);
 

@@ -3,11 +3,11 @@
  * reported balances with what the payers were told; for that, the payers wait until all sites report the same.
  */
 import { z } from 'zod';
-import { isViolated } from '../../../dashboard/room/model.ts';
-import type { TallyView } from '../../../dashboard/room/model.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
-import { poll } from '../../core/util/poll.ts';
-import type { Ledger, Report, Transfer } from '../../lattice/ledger/sites.ts';
+import { isViolated } from '../room/model.ts';
+import type { TallyView } from '../room/model.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
+import type { Ledger, Report, Transfer } from '../../chaos/lattice/ledger/sites.ts';
 import { ISSUED } from './payers.ts';
 import type { Payers } from './payers.ts';
 import type { Tally } from './tally.ts';

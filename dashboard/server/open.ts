@@ -1,10 +1,10 @@
 /** Starts the ledger and the control room on a running cluster, and keeps them open until the signal. */
 import { randomBytes } from 'node:crypto';
-import type { PageFiles } from '../../../dashboard/build.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import type { Death } from '../../core/cluster.ts';
-import { Ledger } from '../../lattice/ledger/sites.ts';
-import type { DemoWords } from '../demo-words.ts';
+import type { PageFiles } from '../build.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { Death } from '../../chaos/core/cluster.ts';
+import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
+import type { DemoWords } from './demo-words.ts';
 import { Feed } from './feed.ts';
 import { layoutOf, LEDGER_NODES_MIN } from './layout.ts';
 import { ISSUED } from './payers.ts';

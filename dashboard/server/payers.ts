@@ -2,10 +2,10 @@
  * The users of the ledger: payers at every site, and one cheat who tries to spend his money twice. A payer repeats a
  * pending id until it has an outcome. All answers and reports go into the tally.
  */
-import type { Attempt, Layout, RoomEvent, SiteView, SpendTwice } from '../../../dashboard/room/model.ts';
-import type { Answer, Ledger, LedgerProcess, Transfer } from '../../lattice/ledger/sites.ts';
-import { answerTimeoutMs, beatsPerRound, paymentsPerRound } from '../pace.ts';
-import { pause } from '../patience.ts';
+import type { Attempt, Layout, RoomEvent, SiteView, SpendTwice } from '../room/model.ts';
+import type { Answer, Ledger, LedgerProcess, Transfer } from '../../chaos/lattice/ledger/sites.ts';
+import { answerTimeoutMs, beatsPerRound, paymentsPerRound } from './pace.ts';
+import { pause } from './patience.ts';
 import { RoomRefusal } from './server.ts';
 import { Tally } from './tally.ts';
 

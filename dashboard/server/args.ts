@@ -1,11 +1,11 @@
 /** The demo's command line: pure, so that every mistake in it can be tested. */
 import { parseArgs } from 'node:util';
-import { errorMessage } from '../core/util/error-message.ts';
-import { languageOf } from '../../dashboard/language.ts';
-import type { Language } from '../../dashboard/language.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { languageOf } from '../language.ts';
+import type { Language } from '../language.ts';
 import { DEMO_WORDS } from './demo-words.ts';
-import { hostNameOf } from './room/guard.ts';
-import { LEDGER_NODES_MIN } from './room/layout.ts';
+import { hostNameOf } from './guard.ts';
+import { LEDGER_NODES_MIN } from './layout.ts';
 
 const CLUSTERS = ['processes', 'containers', 'compose'] as const;
 type DemoCluster = (typeof CLUSTERS)[number];

@@ -8,7 +8,7 @@
  *            token in its HTML. Forms cannot send the header; foreign scripts would need a CORS preflight, which fails
  */
 import { timingSafeEqual } from 'node:crypto';
-import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
+import { TOKEN_HEADER } from '../room/commands.ts';
 
 export interface Door {
   readonly token: string;

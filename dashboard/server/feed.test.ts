@@ -1,7 +1,7 @@
-import { readSse } from '../../../dashboard/sse.ts';
-import type { SseMessage } from '../../../dashboard/sse.ts';
-import type { RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
-import { emptyRoom, reduceRoom } from '../../../dashboard/room/reduce.ts';
+import { readSse } from '../sse.ts';
+import type { SseMessage } from '../sse.ts';
+import type { RoomEvent, RoomView } from '../room/model.ts';
+import { emptyRoom, reduceRoom } from '../room/reduce.ts';
 import { Feed } from './feed.ts';
 import type { FeedOptions, Listener } from './feed.ts';
 

@@ -1,4 +1,4 @@
-import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
+import { TOKEN_HEADER } from '../room/commands.ts';
 import { refusalOf } from './guard.ts';
 
 const DOOR = { token: 'the-token-of-this-start', hosts: ['room.example'] };

@@ -5,21 +5,21 @@
  * However it ends (verdict, error, Ctrl-C), it closes its cluster first. If it is killed, the nodes end by themselves.
  */
 import { randomBytes } from 'node:crypto';
-import { errorMessage } from '../core/util/error-message.ts';
-import { figuresOf } from '../../dashboard/page/format.ts';
-import { buildPage } from '../../dashboard/build.ts';
-import type { PageFiles } from '../../dashboard/build.ts';
-import { NodeStartError } from '../core/cluster.ts';
-import type { Cluster } from '../lattice/cluster/open.ts';
-import { breakable, openCluster } from '../lattice/cluster/open.ts';
-import { endProcess } from '../core/util/end-process.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { figuresOf } from '../page/format.ts';
+import { buildPage } from '../build.ts';
+import type { PageFiles } from '../build.ts';
+import { NodeStartError } from '../../chaos/core/cluster.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { breakable, openCluster } from '../../chaos/lattice/cluster/open.ts';
+import { endProcess } from '../../chaos/core/util/end-process.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
 import { gather } from './gathering.ts';
-import { listenForInterrupts } from '../core/util/interrupt.ts';
+import { listenForInterrupts } from '../../chaos/core/util/interrupt.ts';
 import { isCrowd, settingsFor } from './pace.ts';
-import { playTour } from './room/once.ts';
-import { openRoom, withLedger } from './room/open.ts';
+import { playTour } from './once.ts';
+import { openRoom, withLedger } from './open.ts';
 import { DEMO_WORDS } from './demo-words.ts';
 import type { DemoWords } from './demo-words.ts';
 
@@ -81,7 +81,7 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
     }
     case 'compose': {
       // Loaded only here, so that a start without Docker does not wait for it.
-      const { adoptComposeCluster } = await import('../lattice/cluster/containers/adopted.ts');
+      const { adoptComposeCluster } = await import('../../chaos/lattice/cluster/containers/adopted.ts');
       const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
       const site = await adoptComposeCluster({ project: project === '' ? null : project, runId });
       return breakable(site);

@@ -3,12 +3,12 @@
  * One write is made on each side of the fault. A partition ends only when it is healed, so its recovery takes at least
  * that long.
  */
-import type { FaultDeed, FaultView, Recovery, RoomEvent } from '../../../dashboard/room/model.ts';
-import type { ClusterNode } from '../../core/cluster.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import type { Clients } from '../clients.ts';
-import { pauseBetween } from '../pace.ts';
-import { pause } from '../patience.ts';
+import type { FaultDeed, FaultView, Recovery, RoomEvent } from '../room/model.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { Clients } from './clients.ts';
+import { pauseBetween } from './pace.ts';
+import { pause } from './patience.ts';
 
 const LOOK_EVERY_MS = 50;
 

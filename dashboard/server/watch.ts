@@ -5,12 +5,12 @@
  * Answers and events come over different connections, so an answer can be older than the events that arrived before it.
  * Such an answer must not undo them.
  */
-import { parseDatedEvent, parseSnapshot } from '../../dashboard/wire.ts';
-import { readSse } from '../../dashboard/sse.ts';
-import type { ViewEvent } from '../../dashboard/view.ts';
+import { parseDatedEvent, parseSnapshot } from '../wire.ts';
+import { readSse } from '../sse.ts';
+import type { ViewEvent } from '../view.ts';
 import type { LatticeEvent } from '../../node/protocol/events.ts';
-import type { ClusterNode } from '../core/cluster.ts';
-import type { Cluster } from '../lattice/cluster/open.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Clients } from './clients.ts';
 import { pauseBetween } from './pace.ts';
 import { pause } from './patience.ts';

@@ -2,15 +2,15 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { RoomEvent } from '../../dashboard/room/model.ts';
-import type { StatusSnapshot } from '../../dashboard/view.ts';
+import type { RoomEvent } from '../room/model.ts';
+import type { StatusSnapshot } from '../view.ts';
 import type { LatticeEvent, LinkState, LungName, SyncMode } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
-import type { Cluster } from '../lattice/cluster/open.ts';
-import { poll } from '../core/util/poll.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import type { Clients } from './clients.ts';
-import { layoutOf } from './room/layout.ts';
-import { Room, type RoomModules } from './room/room.ts';
+import { layoutOf } from './layout.ts';
+import { Room, type RoomModules } from './room.ts';
 import { watchCluster } from './watch.ts';
 
 const ALONE = statusOf('NONE', null);

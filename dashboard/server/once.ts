@@ -1,9 +1,9 @@
 /** Plays the control room's tour without a page, and prints each step and its verdict in the page's words. */
-import type { Language } from '../../../dashboard/language.ts';
-import { figuresOf } from '../../../dashboard/page/format.ts';
-import { ENGLISH } from '../../../dashboard/page/page-words.en.ts';
-import { PORTUGUESE } from '../../../dashboard/page/page-words.pt.ts';
-import type { RoomEvent, TourStep } from '../../../dashboard/room/model.ts';
+import type { Language } from '../language.ts';
+import { figuresOf } from '../page/format.ts';
+import { ENGLISH } from '../page/page-words.en.ts';
+import { PORTUGUESE } from '../page/page-words.pt.ts';
+import type { RoomEvent, TourStep } from '../room/model.ts';
 import { Room } from './room.ts';
 import type { RoomModules } from './room.ts';
 import type { TourPace } from './tour.ts';

@@ -2,8 +2,8 @@
  * The room's own record of what the ledger told its payers and what it reported. The ledger is checked against this
  * record, so the checks do not depend on the ledger's code.
  */
-import type { AccountView, TallyView } from '../../../dashboard/room/model.ts';
-import type { Answer, Transfer } from '../../lattice/ledger/sites.ts';
+import type { AccountView, TallyView } from '../room/model.ts';
+import type { Answer, Transfer } from '../../chaos/lattice/ledger/sites.ts';
 
 export class Tally {
   /** by id: the first outcome, or `pending` */

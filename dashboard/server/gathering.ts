@@ -2,8 +2,8 @@
  * Waits until the nodes of a large new cluster are linked. Joining takes minutes on two cores, and the control room's
  * own load would prolong that indefinitely.
  */
-import type { Cluster } from '../lattice/cluster/open.ts';
-import { isLinkedWithAll } from '../lattice/cluster/linked.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
 import { Clients } from './clients.ts';
 import { until } from './patience.ts';
 

@@ -1,7 +1,7 @@
 import http from 'node:http';
-import type { Command } from '../../../dashboard/room/commands.ts';
-import { TOKEN_HEADER } from '../../../dashboard/room/commands.ts';
-import { emptyRoom } from '../../../dashboard/room/reduce.ts';
+import type { Command } from '../room/commands.ts';
+import { TOKEN_HEADER } from '../room/commands.ts';
+import { emptyRoom } from '../room/reduce.ts';
 import { Feed } from './feed.ts';
 import { listenOn, roomApp, RoomRefusal } from './server.ts';
 import type { RoomServer } from './server.ts';

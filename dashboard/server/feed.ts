@@ -6,7 +6,7 @@
  * skipped until its socket drains. It then continues from the ring, or from a snapshot if the ring has moved on.
  */
 import { randomBytes } from 'node:crypto';
-import type { RoomEvent, RoomView } from '../../../dashboard/room/model.ts';
+import type { RoomEvent, RoomView } from '../room/model.ts';
 
 /** The part of an HTTP response that the feed needs. */
 export interface Listener {

@@ -1,9 +1,9 @@
 /** The room's commands on a slow machine. The nodes are stand-ins, and the time is virtual. */
-import type { ConflictView } from '../../../dashboard/room/model.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import { MACHINE_TIME } from '../../core/util/time.ts';
-import type { LatticeClient } from '../../lattice/cluster/client.ts';
-import { Clients } from '../clients.ts';
+import type { ConflictView } from '../room/model.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
+import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { Clients } from './clients.ts';
 import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
 import type { RoomModules } from './room.ts';

@@ -1,5 +1,5 @@
 /** Which nodes belong to which site of the ledger. */
-import type { Layout } from '../../../dashboard/room/model.ts';
+import type { Layout } from '../room/model.ts';
 
 /** Two sites of two nodes. */
 export const LEDGER_NODES_MIN = 4;

@@ -3,8 +3,8 @@
  * read it. Then it acts, measures, lets people look, and gives its verdict. A step fails if its claim did not hold in
  * time, or if the tally shows a violation. It is inconclusive if its fault was not proven.
  */
-import { errorMessage } from '../../core/util/error-message.ts';
-import { isViolated, TOUR_STEPS } from '../../../dashboard/room/model.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { isViolated, TOUR_STEPS } from '../room/model.ts';
 import type {
   Layout,
   RoomEvent,
@@ -14,10 +14,10 @@ import type {
   TourStep,
   TourStepName,
   TourView,
-} from '../../../dashboard/room/model.ts';
-import { groupsOf } from '../../../dashboard/room/groups.ts';
-import type { Cluster } from '../../lattice/cluster/open.ts';
-import { pause, until } from '../patience.ts';
+} from '../room/model.ts';
+import { groupsOf } from '../room/groups.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { pause, until } from './patience.ts';
 import type { Audit } from './audit.ts';
 import type { Harm } from './harm.ts';
 import type { Payers } from './payers.ts';

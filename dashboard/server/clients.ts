@@ -1,7 +1,7 @@
 /** One HTTP client per node of a cluster, for everything in the demo that talks to it. */
-import { LatticeClient } from '../lattice/cluster/client.ts';
-import type { ClusterNode } from '../core/cluster.ts';
-import type { Cluster } from '../lattice/cluster/open.ts';
+import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import { answerTimeoutMs } from './pace.ts';
 
 export class Clients {
