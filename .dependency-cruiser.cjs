@@ -67,7 +67,10 @@ module.exports = {
       name: 'sim-imports-protocol',
       severity: 'error',
       from: { path: '^sim/' },
-      to: { path: '^(node|chaos|dashboard|bench|scripts)/', pathNot: folder('protocol') },
+      to: {
+        path: '^(node|chaos|dashboard|bench|scripts)/',
+        pathNot: [folder('protocol'), '^chaos/core/util/(ddmin|whole-number)\\.ts$'],
+      },
     },
     {
       name: 'chaos-sees-the-contract-only',

@@ -4,7 +4,7 @@ import { program } from 'commander';
 import { endProcess } from '../chaos/core/util/end-process.ts';
 import { BackendUnavailableError } from '../chaos/core/cluster.ts';
 import { listenForInterrupts } from '../chaos/core/util/interrupt.ts';
-import { UsageError } from '../sim/usage-error.ts';
+import { UsageError } from '../chaos/core/util/usage-error.ts';
 import { cluster } from './cluster/suite.ts';
 import { compare } from './compare/suite.ts';
 import { failover } from './failover/suite.ts';

@@ -165,12 +165,7 @@ describe('npm run chaos', () => {
     LIMIT_MS,
   );
 
-  it.each([
-    [['replay', 'nowhere']],
-    [['run', 'nothing']],
-    [['shrink', 'latest']],
-    [['mutants', '--only', 'nobody']],
-  ])(
+  it.each([[['replay', 'nowhere']], [['run', 'nothing']], [['shrink', 'latest']]])(
     'ends with 3 and one line when it is called with %j',
     async (args) => {
       const { code, output, errors } = await chaos(...args);

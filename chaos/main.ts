@@ -3,7 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { inspect } from 'node:util';
 import { setFlagsFromString } from 'node:v8';
-import { UsageError } from '../sim/usage-error.ts';
+import { UsageError } from './core/util/usage-error.ts';
 import { parseCommand } from './cli/cli.ts';
 import { BackendUnavailableError } from './core/cluster.ts';
 import { isInterrupted, UncaughtError } from './core/util/interrupt.ts';

@@ -11,7 +11,7 @@ import { verifyDocument, type DocumentVerdict } from '../node/protocol/state/pro
 import { judgeAcknowledgements } from './acknowledgements.ts';
 import { judgeCheckpoints } from './checkpoints.ts';
 import { judgeStories, type StoriesVerdict } from './stories.ts';
-import { UsageError } from '../sim/usage-error.ts';
+import { UsageError } from '../chaos/core/util/usage-error.ts';
 
 const HELP = `Usage: node scripts/verify-proof.ts [options] [FILE...]
 

@@ -3,7 +3,7 @@ import { availableParallelism } from 'node:os';
 import { CommanderError, Option, Command as Program } from 'commander';
 import type { DrawOptions } from './draw.ts';
 import { PART_NAMES } from './scale.ts';
-import { whole, wholeParser } from './whole-number.ts';
+import { whole, wholeParser } from '../chaos/core/util/whole-number.ts';
 
 const DESCRIPTION =
   'Runs real protocol cores in virtual time, and checks the promises P1 to P6 and P8. The seed draws the cluster, ' +

@@ -5,7 +5,7 @@
  *
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
-import { ddmin } from './ddmin.ts';
+import { ddmin } from '../chaos/core/util/ddmin.ts';
 import type { Paths } from './faults.ts';
 import type { RunReport } from './run.ts';
 import { endOf, type Schedule, type Step } from './schedule.ts';

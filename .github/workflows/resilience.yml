@@ -132,9 +132,9 @@ jobs:
       - *node
       - *install
       - name: every sabotaged node is caught
-        run: npm run --silent chaos -- mutants
+        run: npm run test:system -- lab/mutants
       - name: every adversary harms nodes that lack their defence
-        run: npm run --silent chaos -- adversaries --weakened
+        run: npm run test:system -- lab/adversaries -t weakened
       - name: report
         if: ${{ !cancelled() }}
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

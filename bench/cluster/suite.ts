@@ -2,7 +2,7 @@
  * What a replicated write costs: five nodes of ours beside five members of etcd, on this machine and by turns.
  * README.md says how it measures, and what an acknowledged write means for each.
  */
-import { whole } from '../../sim/whole-number.ts';
+import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import type { Build } from '../nodes.ts';
 import { onlyOption, type Context, type Row, type Suite } from '../suite.ts';

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { UsageError } from '../../sim/usage-error.ts';
+import { UsageError } from '../../chaos/core/util/usage-error.ts';
 import { THIS_CHECKOUT } from '../build.ts';
 import type { Context } from '../suite.ts';
 

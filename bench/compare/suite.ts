@@ -3,7 +3,7 @@
  * builds get the same load from this checkout's code, by turns, so the ratios hold on any machine.
  */
 import { Option } from 'commander';
-import { whole } from '../../sim/whole-number.ts';
+import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { startAethel } from '../cluster/aethel.ts';
 import { idle, oneNode, spread } from '../cluster/measures.ts';

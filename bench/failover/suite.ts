@@ -9,7 +9,7 @@ import { spawnBusy } from '../../chaos/backends/processes/busy.ts';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import type { Backend, StartReport } from '../../chaos/core/cluster.ts';
 import { BUDGETS_MS } from '../../chaos/lattice/budgets.ts';
-import { whole } from '../../sim/whole-number.ts';
+import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { labOptionsOf } from '../nodes.ts';
 import type { Context, Row, Suite } from '../suite.ts';

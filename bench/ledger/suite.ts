@@ -4,8 +4,8 @@
  */
 import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
 import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import { UsageError } from '../../sim/usage-error.ts';
-import { whole } from '../../sim/whole-number.ts';
+import { UsageError } from '../../chaos/core/util/usage-error.ts';
+import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { SERVERS } from '../cluster/contender.ts';
 import { etcdVersion, startEtcd } from '../cluster/etcd.ts';

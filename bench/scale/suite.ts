@@ -9,7 +9,7 @@ import { poll } from '../../chaos/core/util/poll.ts';
 import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
 import { allOrFirstError } from '../../chaos/core/util/settle.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
-import { whole } from '../../sim/whole-number.ts';
+import { whole } from '../../chaos/core/util/whole-number.ts';
 import { bytesIn } from '../proc.ts';
 import type { Context, Row, Suite } from '../suite.ts';
 import { startContainers } from './containers.ts';

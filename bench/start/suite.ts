@@ -6,7 +6,7 @@
  */
 import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { whole } from '../../sim/whole-number.ts';
+import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import {
   assertRunning,

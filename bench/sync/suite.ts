@@ -9,7 +9,7 @@ import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/clust
 import type { Demand } from '../../chaos/lattice/cluster/processes/links.ts';
 import type { Lung } from '../../chaos/lattice/cluster/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { whole } from '../../sim/whole-number.ts';
+import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';
 import { clientOf, labOptionsOf, newRunId, writeRecords, type Build } from '../nodes.ts';
 import { median, type Context, type Row, type Suite } from '../suite.ts';

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { UsageError } from '../../sim/usage-error.ts';
+import { UsageError } from '../core/util/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import type { Command } from './command-options.ts';
 

@@ -1,8 +1,8 @@
 /** The command line of the lab: text in, a command or one clear sentence out. Commander parses it. */
 import { readFileSync } from 'node:fs';
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
-import { UsageError } from '../../sim/usage-error.ts';
-import { whole } from '../../sim/whole-number.ts';
+import { UsageError } from '../core/util/usage-error.ts';
+import { whole } from '../core/util/whole-number.ts';
 import type { Command, Choices } from './command-options.ts';
 import { KINDS } from '../explore/draw.ts';
 import type { KindName } from '../explore/draw.ts';
@@ -11,22 +11,12 @@ import { inCheckout, IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
 import { KEY_FILE } from '../pack/key.ts';
 
 /** Options that do not apply to a target. The package lacks them. */
-const OF_THE_LATTICE = [
-  'cluster',
-  'from',
-  'strictTiming',
-  'quick',
-  'only',
-  'patch',
-  'checkout',
-  'scenario',
-  'skipControls',
-];
+const OF_THE_LATTICE = ['cluster', 'from', 'strictTiming', 'quick'];
 
 const OPTIONS = {
   cluster: new Option(
     '--cluster <backend>',
-    'where the nodes run (default: containers; processes without Docker, and for mutants)',
+    'where the nodes run (default: containers; processes without Docker)',
   ).choices(['containers', 'processes', 'simulated']),
   target: new Option('--target <file>', 'break the compose project that this file describes').conflicts(
     OF_THE_LATTICE,
@@ -57,12 +47,6 @@ const OPTIONS = {
   repeats: whole('--repeats <n>', 'how often a shrunk failure is played again', 1, 50).default(5),
   faults: new Option('--faults <kinds...>', 'only these kinds (default: all)').choices(Object.keys(KINDS)),
   var: new Option('--var <name=value...>', "other values for the target's variables"),
-  only: new Option('--only <text>', 'only those with this text in their name'),
-  patch: new Option('--patch <files...>', 'instead of our mutants: one for each of these patches'),
-  checkout: new Option('--checkout <directories...>', 'instead of our mutants: the nodes of these checkouts'),
-  scenario: new Option('--scenario <name>', 'only this scenario of the gate'),
-  skipControls: new Option('--skip-controls', 'do not play the scenarios on the sound node first'),
-  weakened: new Option('--weakened', 'remove the defence from the nodes; each attack must then do harm'),
   key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(KEY_FILE),
   out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; new, explore: resilience)'),
   profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(appended),
@@ -95,20 +79,13 @@ type Given = Readonly<
     var?: string[];
     cluster?: LabBackend;
     allowSkip?: string[];
-    patch?: string[];
     profile?: string[];
     envFile?: string[];
     start?: boolean;
     startLimit?: number;
-    checkout?: string[];
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
-    Partial<Record<'target' | 'from' | 'only' | 'scenario' | 'out' | 'trust', string>> &
-    Partial<
-      Record<
-        'json' | 'strictTiming' | 'quick' | 'failFast' | 'weakened' | 'skipControls' | 'wholeGate' | 'force',
-        true
-      >
-    >
+    Partial<Record<'target' | 'from' | 'out' | 'trust', string>> &
+    Partial<Record<'json' | 'strictTiming' | 'quick' | 'failFast' | 'wholeGate' | 'force', true>>
 >;
 
 interface Definition {
@@ -210,42 +187,6 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
     says: "print the history of a target's run in Jepsen's format, for other checkers",
     options: ['workload', 'results'],
     read: ({ workload, results }, [run = '']) => ({ command: 'export', run, workload, results }),
-  },
-  mutants: {
-    says: `plant bugs in ${inCheckout('the nodes, or in ')}a --target; the lab must catch each`,
-    options: [
-      'only',
-      'scenario',
-      'patch',
-      'checkout',
-      'skipControls',
-      'cluster',
-      'target',
-      'nodes',
-      'seed',
-      'results',
-    ],
-    read: (given, _, seed) => ({
-      command: 'mutants',
-      ...runOf(given, seed),
-      backend:
-        given.cluster === 'simulated' ? refuse('mutants are real nodes') : (given.cluster ?? 'processes'),
-      only: given.only ?? null,
-      scenario: given.scenario ?? null,
-      patches: given.patch ?? [],
-      checkouts: given.checkout ?? [],
-      hasControls: given.skipControls !== true,
-    }),
-  },
-  adversaries: {
-    says: 'let Byzantine members and holders of the cluster key attack three honest nodes',
-    needsCheckout: true,
-    options: ['only', 'cluster', 'weakened', 'results'],
-    read: ({ only = null, weakened = false, cluster = weakened ? 'processes' : 'containers', results }) => {
-      if (cluster === 'simulated') return refuse('adversaries attack real nodes; see `npm run sim -- liars`');
-      if (weakened && cluster !== 'processes') refuse('weakened nodes run as processes only');
-      return { command: 'adversaries', only, backend: cluster, isWeakened: weakened, results };
-    },
   },
   'new [compose-files...]': {
     says: 'start a copy of your compose project once, and write a target and a first scenario for it',

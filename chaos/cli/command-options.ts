@@ -1,7 +1,6 @@
 /** What the commands of the lab are given, once cli.ts has checked the command line. */
-import type { AdversariesOptions } from '../adversaries/command.ts';
 import type { ExploreOptions } from '../explore/command.ts';
-import type { Backend, LabBackend } from '../core/cluster.ts';
+import type { LabBackend } from '../core/cluster.ts';
 import type { GateChoices, SeedChoice } from '../core/run/gate.ts';
 import type { ScaffoldChoices } from '../compose/scaffold.ts';
 
@@ -11,8 +10,6 @@ export type Command =
   | ({ readonly command: 'explore'; readonly results: string } & ExploreOptions)
   | ReplayCommand
   | ShrinkCommand
-  | MutantsCommand
-  | ({ readonly command: 'adversaries' } & AdversariesOptions)
   | { readonly command: 'export'; readonly run: string; readonly workload: string; readonly results: string }
   | PackCommand
   | { readonly command: 'target-check'; readonly target: string }
@@ -24,7 +21,7 @@ export type Command =
   /** the help or the version */
   | { readonly command: 'help'; readonly text: string };
 
-/** What `run`, `gate` and `mutants` share. */
+/** What `run`, `gate` and `explore` share. */
 export interface Choices extends SeedChoice {
   /** the file of a target; absent: the lattice */
   readonly target?: string | undefined;
@@ -67,18 +64,6 @@ export interface ShrinkCommand {
   readonly results: string;
   /** maximum number of runs */
   readonly runs: number;
-}
-
-export interface MutantsCommand extends Choices {
-  readonly command: 'mutants';
-  /** part of a mutant's name; null: all */
-  readonly only: string | null;
-  readonly scenario: string | null;
-  /** If there are any of these, they replace our own mutants. */
-  readonly patches: readonly string[];
-  readonly checkouts: readonly string[];
-  readonly backend: Backend;
-  readonly hasControls: boolean;
 }
 
 export interface PackCommand {

@@ -1,23 +1,11 @@
 /** Performs each command and returns its exit code. */
 import path from 'node:path';
-import { performAdversaries } from '../adversaries/command.ts';
-import { MUTANTS } from '../mutants/mutants.ts';
-import { hunt, type Hunted } from '../mutants/hunt.ts';
-import { UsageError } from '../../sim/usage-error.ts';
-import { renderHunt, renderOutcome } from '../mutants/text.ts';
-import type {
-  Command,
-  MutantsCommand,
-  GateCommand,
-  ReplayCommand,
-  RunCommand,
-  ShrinkCommand,
-} from './command-options.ts';
+import { UsageError } from '../core/util/usage-error.ts';
+import type { Command, GateCommand, ReplayCommand, RunCommand, ShrinkCommand } from './command-options.ts';
 import { explore } from '../explore/command.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
 import { performPack, performVerify } from '../pack/commands.ts';
-import { Progress } from '../report/progress.ts';
 import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { oneLine, told, toldShrunk } from '../report/text.ts';
@@ -43,7 +31,7 @@ import * as targets from '../compose/commands.ts';
 import { readTarget } from '../compose/open.ts';
 
 /** Without a target, these start the lattice's node, which the package lacks. */
-const NEED_A_TARGET: readonly Command['command'][] = ['gate', 'run', 'replay', 'shrink', 'mutants'];
+const NEED_A_TARGET: readonly Command['command'][] = ['gate', 'run', 'replay', 'shrink'];
 
 /** @returns the exit code */
 export async function perform(command: Command, signal: AbortSignal): Promise<number> {
@@ -69,10 +57,6 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
       return performReplay(command, signal);
     case 'shrink':
       return performShrink(command, signal);
-    case 'mutants':
-      return performMutants(command, signal);
-    case 'adversaries':
-      return performAdversaries(command, signal);
     case 'export':
       return targets.performExport(findRun(command.run, command.results), command.workload);
     case 'pack':
@@ -177,35 +161,6 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   const smallest = oneLine(path.relative(process.cwd(), shrunk.smallest.directory));
   print(`${PROGRAM} replay ${smallest}${command.target === null ? '' : ` --target ${command.target}`}`);
   return exitCode;
-}
-
-async function performMutants(command: MutantsCommand, signal: AbortSignal): Promise<number> {
-  if (command.target !== undefined)
-    return targets.performMutants(command.target, { ...command, ...optionsOf(command.results, signal) });
-  const { only, scenario, patches, checkouts } = command;
-  const foreign: readonly Hunted[] = [
-    ...patches.map((name) => ({ name, patch: path.resolve(name) })),
-    ...checkouts.map((name) => ({ name, from: path.resolve(name) })),
-  ].map((one) => (scenario === null ? one : { ...one, scenario }));
-  const mutants = (foreign.length > 0 ? foreign : MUTANTS).filter(
-    (one) => one.name.includes(only ?? '') && (scenario === null || one.scenario === scenario),
-  );
-  if (mutants.length === 0) throw new UsageError('no mutant fits --only and --scenario');
-  const progress = new Progress(process.stdout, process.env);
-  const found = await hunt({
-    ...command,
-    mutants,
-    resultsIn: path.resolve(command.results),
-    signal,
-    progress: (line) => progress.step(line),
-    ended: (outcome) => progress.line(outcome.isRight, renderOutcome(outcome)),
-  });
-  progress.release();
-  process.stdout.write(renderHunt(found));
-  if (signal.aborted) return EXIT_CODES.interrupted;
-  // A mutant that cannot be planted, or does not start, tests nothing.
-  if (found.outcomes.some(({ verdict }) => verdict === 'error')) return EXIT_CODES.error;
-  return found.outcomes.every(({ isRight }) => isRight) ? EXIT_CODES.pass : EXIT_CODES.fail;
 }
 
 function list(): string {

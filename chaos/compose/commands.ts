@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
-import { UsageError } from '../../sim/usage-error.ts';
+import { UsageError } from '../core/util/usage-error.ts';
 import { jepsenHistoryOf } from '../report/jepsen.ts';
 import type { HistoryLine } from '../core/history/line.ts';
 import { readHistory } from '../core/history/read.ts';
@@ -10,23 +10,15 @@ import { errorMessage } from '../core/util/error-message.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import { table, told } from '../report/text.ts';
-import { runAndReport } from '../report/write.ts';
-import type { RunOptions } from '../core/run/run.ts';
-import { FILES, newRunId, RunUnreadableError } from '../core/run/run-directory.ts';
+import { FILES, RunUnreadableError } from '../core/run/run-directory.ts';
 import type { GateEntry } from '../core/target.ts';
 import { jsonSchemaOf } from '../core/scenario/file.ts';
 import { ANY_TARGET } from './dialect.ts';
-import { mutantsOf } from './mutants.ts';
 import { readCheckedTarget } from './open.ts';
 import type { FileTarget } from './open.ts';
 import { scaffold } from './scaffold.ts';
 import { randomScenario, readScenario } from './scenarios.ts';
-import { readDescription, scaled, TargetFile } from './target.ts';
-
-type Chosen = Pick<RunOptions, 'resultsIn' | 'signal' | 'progress' | 'nodes' | 'seed'>;
-
-const ONCE = { backend: 'containers', rounds: 1, durationMs: null } as const;
+import { TargetFile } from './target.ts';
 
 /** @param name a scenario of the target's gate, `random`, or a file; null: the first of the gate */
 export function entryOf({ gate, description }: FileTarget, name: string | null): GateEntry {
@@ -36,22 +28,6 @@ export function entryOf({ gate, description }: FileTarget, name: string | null):
   if (name !== null && existsSync(name)) return { scenario: readScenario(name, description) };
   const names = [...gate.map(({ scenario }) => scenario.name), 'random'].join(', ');
   throw new UsageError(`name the file of an experiment, or one of the target's: ${names}`);
-}
-
-export async function performMutants(file: string, options: Chosen): Promise<number> {
-  const target = scaled(await readDescription(file), options.nodes);
-  const resultsIn = path.join(options.resultsIn, `mutants-${target.name}-${newRunId()}`);
-  const rows: string[][] = [];
-  for (const { name, proofIn, options: changed } of mutantsOf(target)) {
-    const progress = (line: string): void => options.progress(`${name}: ${line}`);
-    const ended = await runAndReport({ ...options, ...changed, ...ONCE, resultsIn, progress });
-    const { verdict, reasons } = ended.results;
-    if (verdict === 'interrupted' || verdict === 'error') return told(ended);
-    const proof = proofIn(ended);
-    rows.push([name, proof === null ? 'WRONG' : 'right', proof ?? `${verdict}: ${reasons[0] ?? ''}`]);
-  }
-  console.log(['', ...table(['planted', 'the lab is', ''], rows), `reports: ${resultsIn}`].join('\n'));
-  return rows.every(([, judged]) => judged === 'right') ? EXIT_CODES.pass : EXIT_CODES.fail;
 }
 
 /** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { inspect } from 'node:util';
-import { UsageError } from '../../sim/usage-error.ts';
+import { UsageError } from '../core/util/usage-error.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { readHistory } from '../core/history/read.ts';
 import { BadFileError, readText } from '../core/util/files.ts';

@@ -3,7 +3,7 @@
  * it can, and counts how often the rest fails again. If that is rare, the search goes on for a better failure.
  * A crash or a missed recovery is examined last, because it would hide the worse failures.
  */
-import { ddmin } from '../../sim/ddmin.ts';
+import { ddmin } from '../core/util/ddmin.ts';
 import { seeded } from '../core/util/seeded.ts';
 import type { Verdict } from '../core/verdict.ts';
 import { drawRun, inWords } from './draw.ts';

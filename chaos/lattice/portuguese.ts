@@ -15,8 +15,8 @@ export const TRANSLATIONS: Translations = {
   'traffic and reads are private': 'tráfego e leituras são privados',
   'no scenario kills all nodes at the moment when a writer loses its disk':
     'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
-  'only one member lies; no member is revoked (`chaos adversaries` does that)':
-    'só um membro mente; nenhum membro é revogado (`chaos adversaries` faz isso)',
+  'only one member lies; no member is revoked (`test/lab/adversaries` does that)':
+    'só um membro mente; nenhum membro é revogado (`test/lab/adversaries` faz isso)',
   'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge':
     'sem atualização, mudança de escala, memória cheia, `aethel restore`, início com o disco cheio, ' +
     'nem cópia anterior a um expurgo de tombstones',

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import path from 'node:path';
-import { UsageError } from '../../sim/usage-error.ts';
+import { UsageError } from '../core/util/usage-error.ts';
 import type { PackCommand, VerifyCommand } from '../cli/command-options.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { oneLine } from '../report/text.ts';

@@ -132,7 +132,7 @@ function signOf({ results, breaks }: Attempt, id: string): Sign {
 /** The lattice's gate tests only a part of these promises. */
 const GAPS = {
   P1: 'no scenario kills all nodes at the moment when a writer loses its disk',
-  P6: 'only one member lies; no member is revoked (`chaos adversaries` does that)',
+  P6: 'only one member lies; no member is revoked (`test/lab/adversaries` does that)',
   P9: 'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge',
   P10: 'only the traffic between members is checked; closed reads and TLS of the API are not',
 } as const;

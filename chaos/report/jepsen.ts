@@ -7,7 +7,7 @@
  *   set          :add of integers and one final :read, for jepsen.checker/set
  *   bank         :transfer and :read of all balances, for jepsen.tests.bank
  */
-import { UsageError } from '../../sim/usage-error.ts';
+import { UsageError } from '../core/util/usage-error.ts';
 import { COMMON_ACCOUNT, isOnRegister } from '../workloads/adapter/adapter-lines.ts';
 import type { Operation, Readback } from '../workloads/adapter/adapter-lines.ts';
 import { Operations } from '../workloads/adapter/adapter-operations.ts';

@@ -9,8 +9,8 @@ import {
   prefersOwn,
   saysP2pWhileUp,
   swallowsSiblings,
-} from '../../chaos/mutants/bugs.ts';
-import type { Edit } from '../../chaos/mutants/edits.ts';
+} from './bugs.ts';
+import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
 
 export interface Mutant extends Edit {
   readonly name: string;

@@ -5,7 +5,7 @@
  *     AETHEL_MUTANT=<name> node --import ./test/mutants/plant.ts <program>
  */
 import assert from 'node:assert/strict';
-import { editOnLoad } from '../../chaos/mutants/edits.ts';
+import { editOnLoad } from '../../chaos/lattice/byzantine/edits.ts';
 import { MUTANT_VARIABLE, mutantNamed } from './mutants.ts';
 
 const mutant = mutantNamed(process.env[MUTANT_VARIABLE] ?? '');

@@ -1,9 +1,9 @@
 /** Members that lie, against three that do not: real processes, on both lungs. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { Arena, HONEST } from '../../chaos/adversaries/arena.ts';
-import { fight } from '../../chaos/adversaries/fight.ts';
-import { ADVERSARIES } from '../../chaos/adversaries/table.ts';
+import { Arena, HONEST } from '../lab/adversaries/arena.ts';
+import { fight } from '../lab/adversaries/fight.ts';
+import { ADVERSARIES } from '../lab/adversaries/table.ts';
 import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
@@ -13,20 +13,13 @@ import { testCommits, testIdentity, testRecord } from '../support/records.ts';
 import { HttpMember } from '../support/http-member.ts';
 
 const built = process.env['BUILT_NODE'];
-const options = { runId: `liar-${process.pid}`, ...(built !== undefined && { main: built }) };
-const { signal } = new AbortController();
+const build = built === undefined ? {} : { main: built };
 const author = testIdentity(98);
 
 it.each(ADVERSARIES)(
   '$name does no harm: $tries',
   async (adversary) => {
-    const { end, reason } = await fight(adversary, {
-      ...options,
-      backend: 'processes',
-      isWeakened: false,
-      signal,
-    });
-    expect({ end, reason }).toEqual({ end: 'withstood', reason: '' });
+    await expect(fight(adversary, 'processes', build)).resolves.toBeUndefined();
   },
   300_000,
 );
@@ -64,9 +57,9 @@ it('every member accuses the author of two commits with one sequence, although n
 async function withLiar(
   attack: (arena: Arena, send: (records: readonly SignedRecord[]) => Promise<void>) => Promise<void>,
 ): Promise<void> {
-  const cluster = await startProcessCluster({ ...options, nodes: HONEST });
+  const cluster = await startProcessCluster({ ...build, runId: `liar-${process.pid}`, nodes: HONEST });
   try {
-    const arena = new Arena(cluster, null, signal);
+    const arena = new Arena(cluster, null);
     await arena.fill();
     const key = Buffer.from(readFileSync(join(cluster.directory, 'cluster.key'), 'latin1'), 'hex');
     const liar = await HttpMember.meet(arena.honest[0].url, memberKeyOf(key).psk, author);

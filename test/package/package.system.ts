@@ -136,10 +136,8 @@ describe('the release', () => {
     expect(await project.start('aethel-chaos verify pack.tar.gz').ended).toMatchObject({ code: 2 });
     const { code, stderr } = await project.start('aethel-chaos run').ended;
     expect([code, stderr]).toEqual([3, expect.stringContaining('needs --target')]);
-    const help = await project.succeeds(
-      'aethel-chaos --help; aethel-chaos help run; aethel-chaos help mutants',
-    );
-    expect(help.stdout).not.toMatch(/adversaries|--cluster|--patch|ledger/);
+    const help = await project.succeeds('aethel-chaos --help; aethel-chaos help run');
+    expect(help.stdout).not.toMatch(/--cluster|ledger/);
   });
 
   it('has a lab that refuses an old Node', async () => {

@@ -3,7 +3,7 @@
  * outside the core. If any more code runs after that, it prints SURVIVED.
  */
 import { writeSync } from 'node:fs';
-import { editOnLoad } from '../../chaos/mutants/edits.ts';
+import { editOnLoad } from '../../chaos/lattice/byzantine/edits.ts';
 
 function plantedBug(): never {
   setImmediate(() => writeSync(2, 'SURVIVED\n'));

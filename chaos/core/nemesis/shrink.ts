@@ -3,7 +3,7 @@
  *
  * @see Zeller, Hildebrandt: Simplifying and Isolating Failure-Inducing Input, IEEE TSE 2002
  */
-import { ddmin } from '../../../sim/ddmin.ts';
+import { ddmin } from '../util/ddmin.ts';
 
 /** What shrinking needs to know of a schedule. */
 interface Steps {

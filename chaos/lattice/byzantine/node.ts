@@ -12,7 +12,7 @@ import assert from 'node:assert/strict';
 import type { Core } from '../../../node/protocol/core.ts';
 import type { Signer } from '../../../node/protocol/state/signature.ts';
 import { isLie } from '../../../sim/lies/table.ts';
-import { editOnLoad } from '../../mutants/edits.ts';
+import { editOnLoad } from './edits.ts';
 import { LyingCore } from './lying-core.ts';
 import { untrueCore } from './untrue-core.ts';
 

@@ -1,5 +1,5 @@
 /** Gives the node's core to `globalThis.lieWith` before anything uses it. */
-import type { Edit } from '../../mutants/edits.ts';
+import type { Edit } from './edits.ts';
 
 export const untrueCore: Edit = {
   point: 'new-core',

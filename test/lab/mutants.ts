@@ -2,8 +2,8 @@
  * Nodes with a planted bug. A lab that passes everything proves nothing: each mutant must fail a scenario of the gate,
  * in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
  */
-import type { Backend } from '../core/cluster.ts';
-import type { PromiseId } from '../core/util/promises.ts';
+import type { Backend } from '../../chaos/core/cluster.ts';
+import type { PromiseId } from '../../chaos/core/util/promises.ts';
 import {
   dropsAcknowledged,
   lastWriterWins,
@@ -11,9 +11,9 @@ import {
   prefersOwn,
   saysP2pWhileUp,
   swallowsSiblings,
-} from './bugs.ts';
+} from '../mutants/bugs.ts';
 import type { Changes } from './checkout.ts';
-import type { Edit } from './edits.ts';
+import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
 
 export interface Mutant extends Changes {
   readonly name: string;

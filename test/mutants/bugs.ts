@@ -1,5 +1,5 @@
-/** Bugs that are planted both in real nodes (mutants.ts) and in simulated ones (test/mutants). */
-import type { Edit } from './edits.ts';
+/** Bugs that are planted both in real nodes (test/lab) and in simulated ones (mutants.ts). */
+import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
 
 export const dropsAcknowledged: Edit = {
   point: 'acknowledge-write',

@@ -1,15 +1,13 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
-import { PromiseId } from '../core/util/promises.ts';
-import { GATE } from '../lattice/scenarios/index.ts';
-import { LATTICE } from '../lattice/target.ts';
-import { checkersOf } from '../core/run/judgement.ts';
+import { newDirectory } from '../support/directory.ts';
+import { PromiseId } from '../../chaos/core/util/promises.ts';
+import { GATE } from '../../chaos/lattice/scenarios/index.ts';
+import { LATTICE } from '../../chaos/lattice/target.ts';
+import { checkersOf } from '../../chaos/core/run/judgement.ts';
 import { copyTo } from './checkout.ts';
-import { edited } from './edits.ts';
-import { hunt } from './hunt.ts';
+import { edited } from '../../chaos/lattice/byzantine/edits.ts';
 import { MUTANTS } from './mutants.ts';
-import { renderHunt } from './text.ts';
 
 // test/mutants checks that every edit applies and compiles.
 describe('the mutants', () => {
@@ -56,23 +54,6 @@ describe('a patch', () => {
     );
   });
 });
-
-it('an interrupted hunt counts no run that did not end, and says what is left', async () => {
-  const interrupt = new AbortController();
-  const found = await hunt({
-    mutants: MUTANTS.slice(0, 2),
-    backend: 'processes',
-    hasControls: true,
-    nodes: 3,
-    seed: 1,
-    resultsIn: newDirectory(),
-    signal: interrupt.signal,
-    progress: () => interrupt.abort(),
-    ended: () => {},
-  });
-  expect(found.outcomes).toEqual([]);
-  expect(renderHunt(found)).toContain('0 of 0 caught; interrupted, 2 not tried');
-}, 60_000);
 
 describe('an edit at a mutation point', () => {
   const source =

@@ -1,6 +1,6 @@
 /** Adversaries that want values to vanish, or deleted ones to come back. */
-import type { Edit } from '../mutants/edits.ts';
-import type { LabNode } from '../backends/lab-node.ts';
+import type { Edit } from '../../../chaos/lattice/byzantine/edits.ts';
+import type { LabNode } from '../../../chaos/backends/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
 

@@ -3,24 +3,15 @@
  * the unchanged code, so no checker shares the bug.
  */
 import { execFile } from 'node:child_process';
-import {
-  cpSync,
-  existsSync,
-  globSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
-import os from 'node:os';
+import { cpSync, existsSync, globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../backends/docker/image.ts';
-import type { Backend } from '../core/cluster.ts';
-import type { Build } from '../lattice/target.ts';
-import { edited, pointsIn } from './edits.ts';
-import type { Edit } from './edits.ts';
+import { newDirectory } from '../support/directory.ts';
+import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../../chaos/backends/docker/image.ts';
+import type { Backend } from '../../chaos/core/cluster.ts';
+import type { Build } from '../../chaos/lattice/target.ts';
+import { edited, pointsIn } from '../../chaos/lattice/byzantine/edits.ts';
+import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
 
 /** How the copy differs from this checkout. */
 export interface Changes {
@@ -28,9 +19,9 @@ export interface Changes {
   /** changes the text of docker-compose.yml */
   readonly compose?: (text: string) => string;
   /** a file for `git apply` */
-  readonly patch?: string;
+  readonly patch?: string | undefined;
   /** another checkout, which is copied instead of this one */
-  readonly from?: string;
+  readonly from?: string | undefined;
 }
 
 const COMPOSE_FILE = 'docker-compose.yml';
@@ -43,7 +34,7 @@ export async function withCheckout<T>(
   backend: Backend,
   use: (build: Build) => Promise<T>,
 ): Promise<T> {
-  const checkout = mkdtempSync(path.join(os.tmpdir(), 'aethel-mutant-'));
+  const checkout = newDirectory();
   try {
     await copyTo(checkout, changes);
     symlinkSync(path.join(CHECKOUT, 'node_modules'), path.join(checkout, 'node_modules'), 'junction');

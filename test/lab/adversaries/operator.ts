@@ -1,16 +1,14 @@
 /** An operator whose key is not on any node. It uses the node's own commands. */
 import { execFile } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { newDirectory } from '../../support/directory.ts';
 
-const MAIN = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../../node/main.ts', import.meta.url));
 const COMMAND_MS = 60_000;
 
 export class Operator {
-  readonly #directory = mkdtempSync(path.join(tmpdir(), 'aethel-operator-'));
+  readonly #directory = newDirectory();
 
   /** Makes its key. @returns the settings of all nodes */
   async init(): Promise<Readonly<Record<string, string>>> {
@@ -21,10 +19,6 @@ export class Operator {
   /** @param at the URL of one node, which tells the others */
   async say(word: string, ids: readonly string[], at: string, apiToken: string | null): Promise<void> {
     await this.#run(['member', word, ...ids, '--at', at], apiToken);
-  }
-
-  close(): void {
-    rmSync(this.#directory, { recursive: true, force: true });
   }
 
   async #run(words: readonly string[], apiToken: string | null): Promise<string> {

@@ -1,5 +1,5 @@
 /** An adversary repeats one attack of a member or key holder on three honest nodes, and says whether it did harm. */
-import type { Edit } from '../mutants/edits.ts';
+import type { Edit } from '../../../chaos/lattice/byzantine/edits.ts';
 import type { Arena } from './arena.ts';
 
 export interface Adversary {
@@ -10,7 +10,7 @@ export interface Adversary {
   readonly hasOperator?: boolean;
   /**
    * Removes the defence from the honest nodes. Then the attack must do harm, or it proves nothing. Empty: nodes need no
-   * defence against this attack, and `--weakened` skips it.
+   * defence against this attack.
    */
   readonly weakness: readonly Edit[];
   /** @throws Harm when the attack worked, Unproven when it did not take place */

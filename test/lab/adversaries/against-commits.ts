@@ -1,6 +1,6 @@
 /** Adversaries that lie about signed commits and acknowledgements (ADR 30, 33). */
-import type { ProofDocument } from '../../node/protocol/state/proof/proof-document.ts';
-import type { LabNode } from '../backends/lab-node.ts';
+import type { ProofDocument } from '../../../node/protocol/state/proof/proof-document.ts';
+import type { LabNode } from '../../../chaos/backends/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { Harm, HONEST, LIARS, STATE, Unproven, type Arena } from './arena.ts';
 
@@ -142,8 +142,8 @@ async function untilCommit(arena: Arena, name: string): Promise<{ hash: string; 
     return proven !== '';
   });
   // Imported late: weakened.ts loads this file before it edits the node's modules.
-  const { decodeRecord, sealOf, signedOf } = await import('../../node/protocol/state/record.ts');
-  const { hashOfStatement } = await import('../../node/protocol/state/log/commit.ts');
+  const { decodeRecord, sealOf, signedOf } = await import('../../../node/protocol/state/record.ts');
+  const { hashOfStatement } = await import('../../../node/protocol/state/log/commit.ts');
   const record = decodeRecord(Buffer.from(proven, 'base64'));
   return {
     hash: Buffer.from(hashOfStatement(signedOf(record).message)).toString('hex'),

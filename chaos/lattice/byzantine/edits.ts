@@ -19,7 +19,7 @@ export interface Edit {
 }
 
 const MARK = /^ *\/\/ mutation point: (\S+)\n/gm;
-const NODE = new URL('../../node/', import.meta.url).href;
+const NODE = new URL('../../../node/', import.meta.url).href;
 
 /** The names of the mutation points in a module's text, in order. */
 export function pointsIn(text: string): readonly string[] {

@@ -1,13 +1,13 @@
 /** Three honest nodes with a hundred keys, in either backend, and what an adversary needs to attack and judge them. */
 import axios from 'axios';
-import type { LieName } from '../../sim/lies/table.ts';
-import { StatusResponse } from '../../node/http/schemas.ts';
-import { poll } from '../core/util/poll.ts';
-import type { ContainerSite } from '../lattice/cluster/containers/cluster.ts';
-import type { LabNode } from '../backends/lab-node.ts';
-import type { ProcessSite } from '../lattice/cluster/processes/cluster.ts';
-import type { Guest } from '../lattice/cluster/cluster.ts';
-import { TRIAL_KEYS } from '../lattice/cluster/trial-keys.ts';
+import type { LieName } from '../../../sim/lies/table.ts';
+import { StatusResponse } from '../../../node/http/schemas.ts';
+import { poll } from '../../../chaos/core/util/poll.ts';
+import type { ContainerSite } from '../../../chaos/lattice/cluster/containers/cluster.ts';
+import type { LabNode } from '../../../chaos/backends/lab-node.ts';
+import type { ProcessSite } from '../../../chaos/lattice/cluster/processes/cluster.ts';
+import type { Guest } from '../../../chaos/lattice/cluster/cluster.ts';
+import { TRIAL_KEYS } from '../../../chaos/lattice/cluster/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
 export const HONEST = 3;
@@ -44,15 +44,13 @@ export class Arena {
   readonly honest: readonly [LabNode, LabNode, LabNode];
   readonly #site: ContainerSite | ProcessSite;
   readonly #operator: Operator | null;
-  readonly #signal: AbortSignal;
 
-  constructor(site: ContainerSite | ProcessSite, operator: Operator | null, signal: AbortSignal) {
+  constructor(site: ContainerSite | ProcessSite, operator: Operator | null) {
     const [first, second, third] = site.nodes;
     if (!first || !second || !third) throw new RangeError(`an arena has ${HONEST} nodes`);
     this.honest = [first, second, third];
     this.#site = site;
     this.#operator = operator;
-    this.#signal = signal;
   }
 
   /** Resolves when all honest nodes have the keys on their disks. */
@@ -108,12 +106,10 @@ export class Arena {
       headers: { connection: 'close', ...(apiToken !== null && { authorization: `Bearer ${apiToken}` }) },
       proxy: false,
       timeout: STEP_MS,
-      signal: this.#signal,
       validateStatus: () => true,
     });
     // Replace axios's error, which would print the token.
     const response = await asked.catch((error: Error) => {
-      this.#signal.throwIfAborted();
       throw new Harm(`${node.name} does not answer ${method} ${path}: ${error.message}`);
     });
     return { status: response.status, body: response.data };
@@ -215,7 +211,7 @@ export class Arena {
   }
 
   async #comesTrue(claim: Claim, budgetMs: number): Promise<boolean> {
-    const options = { everyMs: LOOK_EVERY_MS, budgetMs, signal: this.#signal };
+    const options = { everyMs: LOOK_EVERY_MS, budgetMs };
     return (await poll(async () => ((await claim()) ? true : null), options)) !== null;
   }
 

@@ -11,6 +11,3 @@ export const ADVERSARIES: readonly Adversary[] = [
   ...AGAINST_MEMBERS,
   ...AGAINST_COMMITS,
 ];
-
-/** Tells weakened.ts whose defence to remove. */
-export const WEAKNESS_VARIABLE = 'AETHEL_WEAKNESS';

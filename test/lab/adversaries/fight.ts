@@ -1,0 +1,37 @@
+/** Lets one adversary attack a new cluster. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { NodeStartError, type Backend } from '../../../chaos/core/cluster.ts';
+import { newRunId } from '../../../chaos/core/run/run-directory.ts';
+import { openSite } from '../../../chaos/backends/open.ts';
+import type { Build } from '../../../chaos/lattice/target.ts';
+import type { Adversary } from './adversary.ts';
+import { Arena, Harm, HONEST } from './arena.ts';
+import { Operator } from './operator.ts';
+
+/**
+ * Resolves if the honest nodes have withstood. Otherwise their logs stay in chaos-results.
+ *
+ * @throws Harm; Unproven; another error if the cluster or a guest does not start, or if something is left behind
+ */
+export async function fight(adversary: Adversary, backend: Backend, build: Build = {}): Promise<void> {
+  const operator = adversary.hasOperator === true ? new Operator() : null;
+  const env = (await operator?.init()) ?? {};
+  const [runId, prepare] = [newRunId(), { clocks: false, guests: true }];
+  const site = await openSite(backend, { ...build, runId, nodes: HONEST, env, prepare });
+  const arena = new Arena(site, operator);
+  try {
+    await arena.fill();
+    await adversary.attack(arena);
+    await arena.demandUnharmed();
+  } catch (error) {
+    const directory = path.resolve(`chaos-results/${adversary.name}-${runId}`);
+    mkdirSync(directory, { recursive: true });
+    for (const node of site.nodes) writeFileSync(path.join(directory, `${node.name}.log`), await node.logs());
+    const isHonestDown =
+      error instanceof NodeStartError && arena.honest.some(({ name }) => name === error.node);
+    throw isHonestDown ? new Harm(error.message) : error;
+  } finally {
+    expect((await site.close()).leftovers).toEqual([]);
+  }
+}

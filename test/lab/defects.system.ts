@@ -1,0 +1,118 @@
+/**
+ * Tests the lab on etcd: plants a defect between the lab and the target, which the lab must notice. The same
+ * experiment runs first without a defect, because otherwise a lab that fails everything would score best.
+ */
+import type { Fault } from '../../chaos/core/fault.ts';
+import type { Adapter } from '../../chaos/workloads/adapter/adapter-types.ts';
+import type { FaultSpec } from '../../chaos/faults/registry.ts';
+import type { Target } from '../../chaos/core/target.ts';
+import { propertiesOf } from '../../chaos/core/scenario/file.ts';
+import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
+import { scheduled } from '../../chaos/core/scenario/scheduled.ts';
+import { select } from '../../chaos/core/scenario/selectors.ts';
+import { isolate } from '../../chaos/core/grudges.ts';
+import { targetOf } from '../../chaos/compose/open.ts';
+import { playOnce } from './play-once.ts';
+import { readDescription } from '../../chaos/compose/target.ts';
+import { failedIn } from '../../chaos/core/run/shrink.ts';
+import type { Run } from '../../chaos/core/run/results.ts';
+
+/** A planted defect treats the nth request differently: every nth write, or the nth read of a key. */
+const EVERY = 3;
+/** No target that we know listens on this port. */
+const UNUSED_PORT = 9;
+
+const etcd = await readDescription('targets/etcd/target.yml');
+const freeze = scenarioOf('follower', (nodes) => ({ kind: 'freeze', nodes }));
+
+it('passes without a defect', async () => {
+  expect((await play(targetOf(etcd), freeze)).results).toMatchObject({ verdict: 'pass', reasons: [] });
+});
+
+it.each([
+  ['a stale cache', behindCache, /no-stale-reads|monotonic-reads|linearizable|convergence/],
+  ['an adapter that lies', lying, /no-lost-writes/],
+])('fails with %s', async (_name, plant, claims) => {
+  const { results } = await play(targetOf({ ...etcd, adapter: etcd.adapter && plant(etcd.adapter) }), freeze);
+  expect(results.verdict).toBe('fail');
+  expect(failedIn(results).join()).toMatch(claims);
+});
+
+it('is inconclusive if a kill misses', async () => {
+  const kill = scenarioOf('one', (nodes) => ({ kind: 'kill', nodes }));
+  expect(isUnproven(await play(withMissingFaults(targetOf(etcd)), kill))).toBe(true);
+});
+
+it('is inconclusive if a cut hits an unused port', async () => {
+  const services = Object.entries(etcd.services).map(
+    ([name, one]) => [name, { ...one, ports: { ...one.ports, unused: UNUSED_PORT } }] as const,
+  );
+  const target = targetOf({ ...etcd, services: Object.fromEntries(services) });
+  const cut = scenarioOf('one', ([node = '']) => ({
+    kind: 'partition',
+    grudges: isolate(target.layout(null).nodes, node),
+    ports: ['unused'],
+    how: 'drop',
+  }));
+  expect(isUnproven(await play(target, cut))).toBe(true);
+});
+
+function scenarioOf(who: string, specOf: (nodes: readonly string[]) => FaultSpec): Scenario {
+  return scheduled({
+    name: 'planted-defect',
+    says: 'The lab notices a planted defect, and only that.',
+    ...propertiesOf([etcd, { except: { availability: 'only the defect is judged' } }]),
+    steps: (cast) =>
+      select(who, cast).map(({ nodes, ...leader }) => ({
+        ...leader,
+        at: 2_000,
+        holdMs: 1_000,
+        spec: specOf(nodes),
+      })),
+  });
+}
+
+function play(target: Target, scenario: Scenario): Promise<Run> {
+  return playOnce({ target, scenario, backend: 'containers', seed: 1 });
+}
+
+/**
+ * A caching proxy in front of one node. It keeps its first answer for each key. One read bypasses it, so that
+ * the client also sees a value go back.
+ */
+function behindCache(honest: Adapter): Adapter {
+  const cache = new Map<string, { readonly value: string | null; hits: number }>();
+  let cached: string | undefined;
+  const read: Adapter['read'] = async (call) => {
+    if ((cached ??= call.node.name) !== call.node.name) return honest.read(call);
+    const first = cache.get(call.key) ?? { value: await honest.read(call), hits: 0 };
+    cache.set(call.key, first);
+    return (first.hits += 1) === EVERY ? honest.read(call) : first.value;
+  };
+  return Object.assign(Object.create(honest) as Adapter, { read });
+}
+
+/** An adapter that reports success for writes that it never sent. */
+function lying(honest: Adapter): Adapter {
+  let writes = 0;
+  const write: Adapter['write'] = async (call, value) =>
+    (writes += 1) % EVERY === 0 || honest.write(call, value);
+  return Object.assign(Object.create(honest) as Adapter, { write });
+}
+
+/** Its faults say that they are injected, and do nothing. */
+function withMissingFaults(target: Target): Target {
+  const inject: Fault['inject'] = async () => ({ beganAt: Date.now(), completeAt: Date.now() });
+  const open: Target['open'] = async (options) => {
+    const opened = await target.open(options);
+    const make = opened.cluster.fault.bind(opened.cluster);
+    opened.cluster.fault = (spec) => ({ ...make(spec), inject });
+    return opened;
+  };
+  return { ...target, open };
+}
+
+function isUnproven({ results, proofs }: Run): boolean {
+  const checks = proofs.flatMap(({ evidence }) => evidence.checks);
+  return results.verdict === 'inconclusive' && checks.some(({ holds }) => !holds);
+}

@@ -1,0 +1,19 @@
+/** One round of a scenario. Its report stays in chaos-results. */
+import path from 'node:path';
+import type { Run } from '../../chaos/core/run/results.ts';
+import type { RunOptions } from '../../chaos/core/run/run.ts';
+import { runAndReport } from '../../chaos/report/write.ts';
+
+export function playOnce(
+  options: Pick<RunOptions, 'target' | 'scenario' | 'backend' | 'seed'>,
+): Promise<Run> {
+  return runAndReport({
+    ...options,
+    nodes: null,
+    rounds: 1,
+    durationMs: null,
+    resultsIn: path.resolve('chaos-results/planted'),
+    signal: new AbortController().signal,
+    progress: () => undefined,
+  });
+}
