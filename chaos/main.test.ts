@@ -270,5 +270,5 @@ function ended(child: ReturnType<typeof start>): Promise<Ended> {
 function historyOf(results: string): readonly string[] {
   return readFileSync(path.join(place, results, 'latest', 'history.jsonl'), 'utf8')
     .split('\n')
-    .filter((line) => !line.includes('"type":"run"'));
+    .filter((line) => !line.includes('"f":"run"'));
 }

@@ -3,8 +3,8 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../core/util/usage-error.ts';
-import { jepsenHistoryOf } from '../report/jepsen.ts';
-import type { HistoryLine } from '../core/history/line.ts';
+import { ednOf } from '../report/jepsen.ts';
+import { jepsenWorkloadsOf } from '../workloads/adapter/jepsen.ts';
 import { readHistory } from '../core/history/read.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { addToJson } from '../core/util/json-output.ts';
@@ -19,6 +19,7 @@ import type { FileTarget } from './open.ts';
 import { scaffold } from './scaffold.ts';
 import { randomScenario, readScenario } from './scenarios.ts';
 import { TargetFile } from './target.ts';
+import type { Op } from '../core/history/op.ts';
 
 /** @param name a scenario of the target's gate, `random`, or a file; null: the first of the gate */
 export function entryOf({ gate, description }: FileTarget, name: string | null): GateEntry {
@@ -42,13 +43,22 @@ export async function checkTarget(file: string): Promise<number> {
 /** @param directory of a run. @throws RunUnreadableError, UsageError */
 export async function performExport(directory: string, workload: string): Promise<number> {
   const file = path.join(directory, FILES.history);
-  const lines: HistoryLine[] = [];
-  try {
-    for await (const line of readHistory(file)) lines.push(line);
-  } catch (error) {
+  const read = async () => {
+    const history: Op[] = [];
+    for await (const op of readHistory(file)) history.push(op);
+    return jepsenWorkloadsOf(history);
+  };
+  const workloads = await read().catch((error: unknown) => {
     throw new RunUnreadableError(`${file}: ${errorMessage(error)}`);
-  }
-  console.log(jepsenHistoryOf(lines, workload).join('\n'));
+  });
+  const ops = workloads.get(workload);
+  if (ops === undefined)
+    throw new UsageError(
+      workloads.size === 0
+        ? 'only a run of a --target with an adapter has a history that fits the checkers of Jepsen'
+        : `this run has no workload ${workload}, only ${[...workloads.keys()].join(', ')}`,
+    );
+  console.log(ednOf(ops).join('\n'));
   return EXIT_CODES.pass;
 }
 

@@ -3,7 +3,7 @@
  * before the first fault for a while.
  */
 import { OF_BANK } from '../workloads/adapter/index.ts';
-import { isService } from '../workloads/adapter/adapter-lines.ts';
+import { isService, READBACK } from '../workloads/adapter/adapter-lines.ts';
 import type { Operation, Readback } from '../workloads/adapter/adapter-lines.ts';
 import { LONGEST_GAP, recoveryFrom } from '../core/history/measures.ts';
 import { budgetOf } from '../core/history/properties.ts';
@@ -16,6 +16,7 @@ import { LimitExceededError, NotSteadyError } from '../core/lab.ts';
 import type { Lab } from '../core/lab.ts';
 import { Clients } from '../workloads/adapter/clients.ts';
 import type { TargetCluster } from './cluster.ts';
+import { LAB } from '../core/history/events.ts';
 
 interface DriverOptions {
   readonly claims: Claims;
@@ -104,7 +105,7 @@ export class TargetDriver implements Running {
   async recover(healedAt: number): Promise<void> {
     this.#lastFault = { ...this.#lastFault, healedAt };
     const recoveredAt = await this.#awaitRecovery(null);
-    this.#lab.history.add({ type: 'mark', mark: 'recovered', node: '' }, recoveredAt);
+    this.#lab.history.add(LAB.mark.op('recovered'), recoveredAt);
     this.#measureRecovery(recoveredAt);
   }
 
@@ -179,7 +180,8 @@ export class TargetDriver implements Running {
       return this.#clients.areSettled(finals) ? null : 'the nodes differ';
     });
     signal.throwIfAborted();
-    for (const { at, ...final } of finals.map((one) => this.#clients.redacted(one))) history.add(final, at);
+    for (const { node, at, ...shown } of finals.map((one) => this.#clients.redacted(one)))
+      history.add(READBACK.op(shown, node), at);
   }
 
   #take(operation: Operation): void {

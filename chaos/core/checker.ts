@@ -1,10 +1,11 @@
 /**
- * A checker judges one claim from a history alone. It reads line by line, so it can follow a running lab or read a file
+ * A checker judges one claim from a history alone. It reads one operation at a time, so it can follow a running lab or read a file
  * of any size. Its verdict is `unknown` when it has seen too little: a run without writes has lost nothing and proves
  * nothing.
  */
-import type { HistoryLine } from './history/line.ts';
 import type { PromiseId } from './util/promises.ts';
+import type { Op } from './history/op.ts';
+import { LAB } from './history/events.ts';
 
 export interface Checker {
   /** kebab-case, for files and tables */
@@ -17,12 +18,12 @@ export interface Checker {
   begin(nodes: readonly string[], share: Share): Checking;
 }
 
-/** Returns the one object of this class that all checkers of a run use. It gets every line before they do. */
-type Share = <T extends Pick<Checking, 'take'>>(kind: new (nodes: readonly string[]) => T) => T;
+/** Returns the one object of this class that all checkers of a run use. It gets every operation before they do. */
+type Share = <T extends Pick<Checking, 'add'>>(kind: new (nodes: readonly string[]) => T) => T;
 
 export interface Checking {
-  take(line: HistoryLine): void;
-  /** Called once, after the last line. */
+  add(op: Op): void;
+  /** Called once, after the last operation. */
   verdict(): Finding;
 }
 
@@ -84,10 +85,10 @@ export function sometimes(finding: Finding, ...conditions: readonly Condition[])
   return { ...finding, verdict: 'unknown', detail: `too little was tested: ${missing.join('; ')}` };
 }
 
-/** Gives every line to several checkers, and collects their findings. */
+/** Gives every operation to several checkers, and collects their findings. */
 export class CheckerSet {
   readonly #checkings: readonly { readonly checker: Checker; readonly checking: Checking }[];
-  readonly #shared = new Map<unknown, Pick<Checking, 'take'>>();
+  readonly #shared = new Map<unknown, Pick<Checking, 'add'>>();
   #isSimulated = false;
 
   constructor(checkers: readonly Checker[], nodes: readonly string[]) {
@@ -98,10 +99,10 @@ export class CheckerSet {
     this.#checkings = checkers.map((checker) => ({ checker, checking: checker.begin(nodes, share) }));
   }
 
-  take(line: HistoryLine): void {
-    if (line.type === 'run') this.#isSimulated = line.backend === 'simulated';
-    for (const shared of this.#shared.values()) shared.take(line);
-    for (const { checking } of this.#checkings) checking.take(line);
+  add(op: Op): void {
+    if (LAB.run.is(op)) this.#isSimulated = op.value.backend === 'simulated';
+    for (const shared of this.#shared.values()) shared.add(op);
+    for (const { checking } of this.#checkings) checking.add(op);
   }
 
   verdicts(): readonly CheckResult[] {

@@ -1,14 +1,12 @@
-import type { HistoryLine } from './history/line.ts';
 import { limits } from './limits.ts';
 import { judge } from '../../test/support/lab/judge.ts';
+import type { Op } from './history/op.ts';
+import { LAB } from './history/events.ts';
 
-const STEADY: HistoryLine = { type: 'mark', at: 1_000, mark: 'steady', node: '' };
-const LIMIT: HistoryLine = {
-  type: 'limit',
-  at: 16_000,
-  what: 'equal roots',
-  limitMs: 15_000,
-  seen: 'two roots',
+const STEADY: Op = { ...LAB.mark.op('steady'), time: 1_000 };
+const LIMIT: Op = {
+  ...LAB.limit.op({ what: 'equal roots', limitMs: 15_000, seen: 'two roots' }),
+  time: 16_000,
 };
 
 describe('hard limits', () => {

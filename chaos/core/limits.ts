@@ -2,9 +2,10 @@
  * No step of a scenario exceeds its hard time limit. A timeout is recorded and ends the scenario. Limits are generous,
  * so that a timeout means a broken node and not a slow machine.
  */
-import type { HistoryLine, LineOf } from './history/line.ts';
 import { judged, sometimes } from './checker.ts';
 import type { Checker, Finding, Checking } from './checker.ts';
+import type { Op, OpOf } from './history/op.ts';
+import { LAB } from './history/events.ts';
 
 export const limits: Checker = {
   name: 'limits',
@@ -13,16 +14,16 @@ export const limits: Checker = {
 };
 
 class Limits implements Checking {
-  readonly #exceeded: LineOf<'limit'>[] = [];
+  readonly #exceeded: OpOf<typeof LAB.limit>[] = [];
   #isSteady = false;
 
-  take(line: HistoryLine): void {
-    if (line.type === 'mark' && line.mark === 'steady') this.#isSteady = true;
-    if (line.type === 'limit') this.#exceeded.push(line);
+  add(op: Op): void {
+    if (LAB.mark.is(op) && op.value === 'steady') this.#isSteady = true;
+    if (LAB.limit.is(op)) this.#exceeded.push(op);
   }
 
   verdict(): Finding {
-    const violations = this.#exceeded.map(({ what, limitMs, seen, at }) => ({
+    const violations = this.#exceeded.map(({ value: { what, limitMs, seen }, time: at }) => ({
       what: `timed out after ${limitMs / 1000} s waiting for ${what}; ${seen}`,
       at,
       node: null,

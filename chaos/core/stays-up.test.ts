@@ -1,8 +1,9 @@
-import type { HistoryLine } from './history/line.ts';
 import { staysUp } from './stays-up.ts';
 import { judge } from '../../test/support/lab/judge.ts';
+import type { Op } from './history/op.ts';
+import { LAB } from './history/events.ts';
 
-const STEADY: HistoryLine = { type: 'mark', at: 1_000, mark: 'steady', node: '' };
+const STEADY: Op = { ...LAB.mark.op('steady'), time: 1_000 };
 
 describe('a node that ends by itself', () => {
   it('is none where nodes ended only by faults', () => {
@@ -10,7 +11,7 @@ describe('a node that ends by itself', () => {
   });
 
   it('fails the run, with when it was, how it ended and what it said last', () => {
-    const died: HistoryLine = { type: 'died', at: 9_000, node: 'node2', exitCode: 134, said: 'malloc()' };
+    const died: Op = { ...LAB.died.op({ exitCode: 134, said: 'malloc()' }, 'node2'), time: 9_000 };
     const { verdict, violations } = judge(staysUp, [STEADY, died]);
     expect(verdict).toBe('fail');
     expect(violations).toEqual([
@@ -19,7 +20,7 @@ describe('a node that ends by itself', () => {
   });
 
   it('fails it before the steady state, too, and says so where it was a signal', () => {
-    const died: HistoryLine = { type: 'died', at: 100, node: 'node1', exitCode: null, said: '' };
+    const died: Op = { ...LAB.died.op({ exitCode: null, said: '' }, 'node1'), time: 100 };
     expect(judge(staysUp, [died]).violations[0]?.text).toContain('by a signal');
   });
 });

@@ -1,7 +1,8 @@
 /** No node crashes. A crash is a failure even while the node is being stopped, and however well it restarts. */
-import type { HistoryLine } from './history/line.ts';
 import { judged } from './checker.ts';
 import type { Checker, Finding, Checking, Violation } from './checker.ts';
+import type { Op } from './history/op.ts';
+import { LAB } from './history/events.ts';
 
 export const staysUp: Checker = {
   name: 'stays-up',
@@ -12,9 +13,10 @@ export const staysUp: Checker = {
 class StaysUp implements Checking {
   readonly #deaths: Violation[] = [];
 
-  take(line: HistoryLine): void {
-    if (line.type !== 'died') return;
-    const { node, at, exitCode, said } = line;
+  add(op: Op): void {
+    if (!LAB.died.is(op)) return;
+    const { node, time: at } = op;
+    const { exitCode, said } = op.value;
     const what =
       exitCode === null
         ? `${node} was ended by a signal: ${said}`

@@ -12,6 +12,7 @@ import type { Claims } from './history/properties.ts';
 import { LimitExceededError } from './lab.ts';
 import type { Lab } from './lab.ts';
 import type { ActionStep, Schedule } from './nemesis/schedule.ts';
+import { LAB } from './history/events.ts';
 
 export interface Workload {
   readonly name: string;
@@ -98,7 +99,7 @@ export async function runClients(lab: Lab, all: readonly Clients[], act: () => P
   };
   try {
     for (const clients of all) await clients.start?.();
-    lab.history.add({ type: 'mark', mark: 'steady', node: '' });
+    lab.history.add(LAB.mark.op('steady'));
     await act();
     for (const clients of all) await clients.coolDown?.();
     await read(true);

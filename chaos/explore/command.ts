@@ -27,6 +27,7 @@ import { OF_LIVENESS, Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
 import { scenarioText, testText } from './written.ts';
 import type { Frame } from './written.ts';
+import { LAB, FAULT } from '../core/history/events.ts';
 
 export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | 'seed'> {
   /** With neither, it is the lattice; in the package, the compose project of this directory. */
@@ -180,11 +181,11 @@ async function attempt(
   options.signal.throwIfAborted();
   const proven = new Set<number>();
   let rounds = 0;
-  for await (const line of readHistory(path.join(directory, FILES.history))) {
-    if (line.type === 'mark' && line.mark === 'steady') rounds = 1;
-    if (line.type === 'fault') rounds = Math.max(rounds, steps[line.id]?.round ?? 0);
-    if (line.type === 'fault' && line.phase === 'begun') proven.add(line.id);
-    if (line.type === 'fault' && line.phase === 'unproven') proven.delete(line.id);
+  for await (const op of readHistory(path.join(directory, FILES.history))) {
+    if (LAB.mark.is(op) && op.value === 'steady') rounds = 1;
+    if (FAULT.is(op)) rounds = Math.max(rounds, steps[op.value.id]?.round ?? 0);
+    if (FAULT.is(op) && op.value.phase === 'begun') proven.add(op.value.id);
+    if (FAULT.is(op) && op.value.phase === 'unproven') proven.delete(op.value.id);
   }
   const failed = results.verdict === 'fail' ? failedIn(results) : [];
   return {

@@ -9,6 +9,7 @@ import { settle } from './settle.ts';
 import type { Play } from './steps.ts';
 import { measureTraffic } from './traffic.ts';
 import type { Member } from './workloads/member.ts';
+import { OBSERVED } from './observations.ts';
 
 interface Action {
   readonly fields: z.ZodRawShape;
@@ -33,14 +34,14 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
       const mode = Mode.parse(fields['mode']);
       play.progress(`forcing ${mode} on ${node}`);
       await client.force(mode);
-      play.history.add({ type: 'force', node, mode });
+      play.history.add(OBSERVED.force.op(mode, node));
       try {
         await hold();
         await settle(play);
         await measureTraffic(play, member);
       } finally {
         await client.force(null);
-        play.history.add({ type: 'force', node, mode: null });
+        play.history.add(OBSERVED.force.op(null, node));
       }
     },
   },

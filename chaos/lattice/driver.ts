@@ -29,6 +29,7 @@ import {
 } from './steps.ts';
 import type { Play } from './steps.ts';
 import { UniqueFacts } from './workloads/unique-facts.ts';
+import { LAB } from '../core/history/events.ts';
 
 const RETURN_LIMIT_MS = 60_000;
 /** Clients go on for this long after the last recovery, and then for two more writes, so that a relapse shows. */
@@ -135,7 +136,7 @@ export class LatticeDriver implements Running {
       ),
       untilSeen(play, fresh),
     ]);
-    const recoveredAt = history.add({ type: 'mark', mark: 'recovered', node: '' }, Math.max(backAt, seenAt));
+    const recoveredAt = history.add(LAB.mark.op('recovered'), Math.max(backAt, seenAt));
     play.measured({
       what: RECOVERY,
       from: healedAt,

@@ -8,13 +8,14 @@ import { isExpiry } from '../../node/protocol/state/expiry.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { NodeUnreachableError } from './cluster/client.ts';
 import type { NodeClient } from './cluster/client.ts';
-import type { FinalEntry } from '../core/history/line.ts';
 import { jsonOrText } from '../core/util/json.ts';
 import { poll } from '../core/util/poll.ts';
 import { EXPIRY_PREFIX, labelOf } from './keys.ts';
 import type { Member } from './workloads/member.ts';
 import { foundOf } from './workloads/recorder.ts';
 import type { WorkloadModules } from './workloads/workload.ts';
+import { OBSERVED } from './observations.ts';
+import type { FinalEntry } from './observations.ts';
 
 const PAGE = 1_000;
 /** Longer than the model lets a value outlive its time. */
@@ -50,9 +51,9 @@ export async function readFinal({ history }: WorkloadModules, { node, client }: 
       records: (byKey.get(key) ?? []).toSorted(greatestFirst).map(recordOf),
       listed: listed.get(key) ?? [],
     }));
-    history.add({ type: 'entries', node: node.name, entries });
+    history.add(OBSERVED.entries.op(entries, node.name));
   }
-  history.add({ type: 'final', node: node.name, ...final });
+  history.add(OBSERVED.final.op({ ...final }, node.name));
   return true;
 }
 

@@ -14,8 +14,10 @@ import {
 } from './checkers/windows.ts';
 import type { FaultWindow } from './checkers/windows.ts';
 import { split } from '../core/grudges.ts';
-import type { HistoryLine, LineOf } from '../core/history/line.ts';
 import { limitMs } from './budgets.ts';
+import type { Op, OpOf } from '../core/history/op.ts';
+import { LAB } from '../core/history/events.ts';
+import { OBSERVED } from './observations.ts';
 
 export interface Situation {
   /** P2P if it reaches a node over P2P, else HTTP if it reaches one over HTTP, else NONE; null: unknown */
@@ -40,7 +42,7 @@ const LUNGS = ['p2p', 'http'] as const;
 export class Reachability {
   readonly #nodes: readonly string[];
   readonly #faults = new FaultWindows();
-  readonly #forces: LineOf<'force'>[] = [];
+  readonly #forces: OpOf<typeof OBSERVED.force>[] = [];
   #backend = '';
 
   constructor(nodes: readonly string[], backend = '') {
@@ -48,10 +50,10 @@ export class Reachability {
     this.#backend = backend;
   }
 
-  take(line: HistoryLine): void {
-    this.#faults.take(line);
-    if (line.type === 'force') this.#forces.push(line);
-    if (line.type === 'run') this.#backend = line.backend;
+  add(op: Op): void {
+    this.#faults.add(op);
+    if (OBSERVED.force.is(op)) this.#forces.push(op);
+    if (LAB.run.is(op)) this.#backend = op.value.backend;
   }
 
   get isSimulated(): boolean {
@@ -79,7 +81,7 @@ export class Reachability {
     const windows = this.#windows();
     const changes = [
       ...windows.flatMap((one) => [one.begunAt, one.completeAt, one.liftingAt, one.liftedAt, one.goneAt]),
-      ...this.#forces.map(({ at }) => at),
+      ...this.#forces.map(({ time }) => time),
     ];
     const starts = [...new Set([from, ...changes])]
       .filter((at) => at >= from && at < to)
@@ -94,7 +96,8 @@ export class Reachability {
     const windows = all.filter(({ begunAt, goneAt }) => begunAt <= time && goneAt >= time);
     const isUnknown = isAnythingUnproven(windows, time);
     const lungsOf = (node: string): readonly Lung[] => {
-      const forced = this.#forces.findLast((force) => force.node === node && force.at <= time)?.mode ?? null;
+      const forced =
+        this.#forces.findLast((force) => force.node === node && force.time <= time)?.value ?? null;
       return LUNGS.filter((lung) => forced === null || forced.toLowerCase() === lung);
     };
     const modeOf = (node: string): SyncMode | null => {

@@ -35,7 +35,7 @@ export function openStage(lab: Lab, cluster: LabCluster, statusEveryMs: number):
     cluster.nodes.map(({ name }) => name),
     cluster.backend,
   );
-  lab.history.listen((line) => reachability.take(line));
+  lab.history.listen((op) => reachability.add(op));
   return {
     ...lab,
     cluster,

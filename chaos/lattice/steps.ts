@@ -10,6 +10,7 @@ import type { Fact, UniqueFacts } from './workloads/unique-facts.ts';
 import type { Member } from './workloads/member.ts';
 import { LimitExceededError } from '../core/lab.ts';
 import type { Stage } from './stage.ts';
+import { LAB } from '../core/history/events.ts';
 
 const STEADY_LIMIT_MS = 60_000;
 const CARRY_LIMIT_MS = 30_000;
@@ -129,7 +130,7 @@ async function untilEqual(stage: Play, limitMs: number): Promise<void> {
     const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
     return roots.size === 1 && latest.every((observation) => observation !== null && observation.at >= from);
   });
-  stage.history.add({ type: 'mark', mark: 'converged', node: '' });
+  stage.history.add(LAB.mark.op('converged'));
 }
 
 function seen({ members, observer }: Stage): string {

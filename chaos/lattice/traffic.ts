@@ -5,22 +5,21 @@
  */
 import { createHash } from 'node:crypto';
 import { TRIAL_KEYS } from './cluster/trial-keys.ts';
-import type { LineOf } from '../core/history/line.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { poll } from '../core/util/poll.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
+import type { Traffic } from './observations.ts';
 import type { Play } from './steps.ts';
 import { capture } from './wire.ts';
 import type { Member } from './workloads/member.ts';
-
-type Traffic = Omit<LineOf<'traffic'>, 'at'>;
+import { OBSERVED } from './observations.ts';
 
 const VALUE_BYTES = 32_768;
 /** When a heartbeat is late, a node may rightly send a write over the other lung. That does not happen every time. */
 const ATTEMPTS = 3;
 
-/** Adds a `traffic` line, unless the node reaches nobody. */
+/** Records a `traffic` event, unless the node reaches nobody. */
 export async function measureTraffic(play: Play, member: Member): Promise<void> {
   let line: Traffic | null = null;
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
@@ -28,7 +27,7 @@ export async function measureTraffic(play: Play, member: Member): Promise<void> 
     if (next?.captured || !line?.captured) line = next;
     if (line === null || isOnNamedLung(line) || (line.captured?.readable.length ?? 0) > 0) break;
   }
-  if (line !== null) play.history.add(line);
+  if (line !== null) play.history.add(OBSERVED.traffic.op(line, member.node.name));
 }
 
 async function measureOnce(play: Play, { node: { name: node }, client }: Member): Promise<Traffic | null> {
@@ -61,7 +60,7 @@ async function measureOnce(play: Play, { node: { name: node }, client }: Member)
   const sent = (await end?.().catch(failed)) ?? null;
   await store.put(key, 0).catch(() => undefined);
 
-  const line = { type: 'traffic', node, mode: before.sync_mode, valueBytes: VALUE_BYTES } as const;
+  const line = { mode: before.sync_mode, valueBytes: VALUE_BYTES };
   if (sent === null || hasArrived === null || after?.mode_since !== before.mode_since)
     return { ...line, captured: null };
   const roots = [before.merkle_root, written?.merkle_root, after.merkle_root].filter(

@@ -5,9 +5,8 @@
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { CheckResult } from '../core/checker.ts';
-import { HistoryUnreadableError, readHistory } from '../core/history/read.ts';
+import { readHistory } from '../core/history/read.ts';
 import type { Properties } from '../core/history/properties.ts';
-import type { HistoryLine, LineOf } from '../core/history/line.ts';
 import { Name } from '../core/util/files.ts';
 import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
@@ -19,6 +18,9 @@ import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
 import { differencesOfSteps, isSame } from './shipped.ts';
 import { readTrouble } from '../core/run/trouble.ts';
+import { HistoryUnreadableError } from '../core/history/op.ts';
+import type { OpOf } from '../core/history/op.ts';
+import { LAB, FAULT } from '../core/history/events.ts';
 
 export interface Judgement {
   /** as recorded */
@@ -29,7 +31,7 @@ export interface Judgement {
 }
 
 /** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes. */
-const WATCHING: ReadonlySet<HistoryLine['type']> = new Set(['run', 'status', 'unreachable', 'root']);
+const WATCHING: ReadonlySet<string> = new Set(['run', 'status', 'unreachable', 'root']);
 
 /** Throws RunUnreadableError. */
 export async function judgeAgain(directory: string): Promise<Judgement> {
@@ -84,18 +86,18 @@ export function hasEndedEarly({ interrupted, troubles }: Results): boolean {
 /** The parts of results.json that can be recomputed from the history. */
 interface Again {
   /** each line that names a run */
-  readonly begun: readonly Omit<LineOf<'run'>, 'type' | 'at' | 'version'>[];
+  readonly begun: readonly OpOf<typeof LAB.run>['value'][];
   readonly checks: readonly CheckResult[];
   readonly measurements: readonly object[];
-  readonly writes: Results['writes'];
+  readonly calls: Results['calls'];
   readonly faults: number;
   readonly mayBeUnsupported: boolean;
-  readonly faultLines: readonly LineOf<'fault'>[];
+  readonly faultLines: readonly OpOf<typeof FAULT>[];
 }
 
 /** One pass over the history. */
 async function readAgain(file: string, results: Results): Promise<Again> {
-  const begun: LineOf<'run'>[] = [];
+  const begun: Again['begun'][number][] = [];
   let judgement: HistoryJudgement | null = null;
   const judgementOf = (): HistoryJudgement =>
     (judgement ??= new HistoryJudgement(
@@ -103,12 +105,12 @@ async function readAgain(file: string, results: Results): Promise<Again> {
       results.nodes,
     ));
   let mayBeUnsupported = true;
-  const faultLines: LineOf<'fault'>[] = [];
-  for await (const line of readHistory(file)) {
-    mayBeUnsupported &&= WATCHING.has(line.type);
-    if (line.type === 'run') begun.push(line);
-    if (line.type === 'fault') faultLines.push(line);
-    judgementOf().take(line);
+  const faultLines: OpOf<typeof FAULT>[] = [];
+  for await (const op of readHistory(file)) {
+    mayBeUnsupported &&= WATCHING.has(op.f);
+    if (LAB.run.is(op)) begun.push(op.value);
+    if (FAULT.is(op)) faultLines.push(op);
+    judgementOf().add(op);
   }
   const { tally, measurements } = judgementOf();
   const checks = judgementOf().checks(!hasEndedEarly(results));
@@ -116,7 +118,7 @@ async function readAgain(file: string, results: Results): Promise<Again> {
     begun,
     checks,
     measurements,
-    writes: tally.counts,
+    calls: tally.counts,
     faults: tally.faults,
     mayBeUnsupported,
     faultLines,
@@ -143,9 +145,7 @@ function differencesOfProperties(recorded: Properties, results: Results): readon
 function differencesOfHistory(again: Again, results: Results): readonly string[] {
   return [
     ...differencesOfRun(again.begun, results),
-    ...(isDeepStrictEqual(again.writes, results.writes)
-      ? []
-      : ['the counts of writes differ from the history']),
+    ...(isDeepStrictEqual(again.calls, results.calls) ? [] : ['the counts of calls differ from the history']),
     ...(isSame(again.measurements, results.measurements)
       ? []
       : ['the measured times differ from the history']),

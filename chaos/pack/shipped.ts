@@ -1,11 +1,12 @@
 /** A run that passed under the name of a shipped scenario must have played that scenario's steps. */
 import { isDeepStrictEqual } from 'node:util';
-import type { LineOf } from '../core/history/line.ts';
 import { DIALECT } from '../lattice/dialect.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { readOrder } from '../core/run/run-directory.ts';
+import type { OpOf } from '../core/history/op.ts';
+import { FAULT } from '../core/history/events.ts';
 
 /** Their steps depend on what the machine supports, or on an image that the user names. None is in the gate. */
 const UNPREDICTABLE = ['random', 'ledger-random', 'rolling-upgrade'];
@@ -16,7 +17,7 @@ const ROUNDING_MS = 1;
 export function differencesOfSteps(
   directory: string,
   results: Results,
-  faults: readonly LineOf<'fault'>[],
+  faults: readonly OpOf<typeof FAULT>[],
 ): readonly string[] {
   const { scenario: name, verdict, seed, rounds, nodes } = results;
   const scenario = isOfTarget(results) || UNPREDICTABLE.includes(name) ? undefined : SCENARIOS.get(name);
@@ -26,10 +27,11 @@ export function differencesOfSteps(
   const planned = wanted.steps.filter((step) => step.do === 'fault');
   const wasPlayed = planned.every(({ id, spec, holdMs }) => {
     const [begun, lifting] = ['begun', 'lifting'].map((phase) =>
-      faults.find((line) => line.id === id && line.phase === phase),
+      faults.find((op) => op.value.id === id && op.value.phase === phase),
     );
     return (
-      isSame(begun?.spec ?? null, spec) && (lifting?.at ?? NaN) - (begun?.at ?? NaN) >= holdMs - ROUNDING_MS
+      isSame(begun?.value.spec ?? null, spec) &&
+      (lifting?.time ?? NaN) - (begun?.time ?? NaN) >= holdMs - ROUNDING_MS
     );
   });
   return [

@@ -21,12 +21,12 @@ export function renderVerified({ manifest, signer, runs, missing }: Verified, is
     ...about.map(oneLine),
     '',
     ...table(
-      ['judged again', 'verdict', 'claims', 'acknowledged', ''],
+      ['judged again', 'verdict', 'claims', 'calls ok', ''],
       runs.map(({ results, checks, known }) => [
         `${results.scenario} on ${results.nodes.length} ${results.backend}`,
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
-        String(results.writes.ok),
+        String(results.calls.ok),
         remarkOn(results, known?.breaks ?? []),
       ]),
     ),

@@ -13,6 +13,8 @@ import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { LAB } from '../core/history/events.ts';
+import { OBSERVED } from '../lattice/observations.ts';
 
 const [PROOF] = sampleProofs();
 const EVIDENCE = { ok: true, checks: [{ claim: 'it bit', holds: true }], dropped: 1, droppedBytes: 9 };
@@ -50,9 +52,16 @@ describe('a pack that is judged again', () => {
       'the reasons of the verdict differ',
     ],
     ['a seed', 'results.json', '"seed": 7', '"seed": 8', 'the history belongs to another run'],
-    ['a count', 'results.json', '"ok": 2', '"ok": 200', 'the counts of writes differ from the history'],
+    ['a count', 'results.json', '"ok": 2', '"ok": 200', 'the counts of calls differ from the history'],
     ['a value in the history', 'history.jsonl', '"value":"one"', '"value":"won"', 'has another result'],
-    ['a line of the history', 'history.jsonl', '{"type":"seen"', '{"type":"scene"', 'history.jsonl: line'],
+    ['a line of the history', 'history.jsonl', '"type":"ok"', '"type":"okay"', 'history.jsonl: line'],
+    [
+      'the shape of a value',
+      'history.jsonl',
+      '"acks":1',
+      '"acks":[]',
+      'history.jsonl: invalid store.write: acks',
+    ],
     ['a proof', 'evidence.json', '"holds":true', '"holds":false', 'has another result'],
     ['a version', 'results.json', '"version": 1', '"version": 2', 'results.json: version'],
     [
@@ -100,23 +109,23 @@ describe('a pack that is judged again', () => {
     const [begun = '', ...played] = (files['history.jsonl'] ?? '').split('\n');
     const results = JSON.parse(files['results.json'] ?? '') as Results;
     const troubles = ['unsupported: no nft'];
-    const relabelled = (history: readonly string[], writes = { ok: 0, fail: 0, info: 0 }) =>
+    const relabelled = (history: readonly string[], calls = { ok: 0, fail: 0, info: 0 }) =>
       packed({
         'history.jsonl': [begun, ...history].join('\n'),
         'evidence.json': '{"version":1,"proofs":[]}',
         'results.json': JSON.stringify({
           ...results,
-          writes,
+          calls,
           checks: [],
           troubles,
           reasons: troubles,
           verdict: 'unsupported',
         }),
       });
-    const watched = JSON.stringify({ type: 'root', at: 1, node: 'a', root: '00' });
+    const watched = JSON.stringify({ ...OBSERVED.root.op('00', 'a'), time: 1 });
     await expect(verifyPack(relabelled([watched, '']), null)).resolves.toBeDefined();
-    const died = JSON.stringify({ type: 'died', at: 1, node: 'a', exitCode: 1, said: '' });
-    for (const pack of [relabelled(played, results.writes), relabelled([died, ''])])
+    const died = JSON.stringify({ ...LAB.died.op({ exitCode: 1, said: '' }, 'a'), time: 1 });
+    for (const pack of [relabelled(played, results.calls), relabelled([died, ''])])
       await expect(verifyPack(pack, null)).rejects.toThrow('says unsupported, but its history was played');
   });
 
@@ -207,9 +216,9 @@ describe('the pack of a gate', () => {
     ...more: GateResults['runs']
   ): Record<string, string> {
     const results = JSON.parse(files['results.json'] ?? '') as Results;
-    const { scenario, verdict, reasons, tookMs, writes, backend, nodes, seed, startedAt, environment } =
+    const { scenario, verdict, reasons, tookMs, calls, backend, nodes, seed, startedAt, environment } =
       results;
-    const one = { scenario, directory: 'one', verdict, reasons, tookMs, acknowledged: writes.ok };
+    const one = { scenario, directory: 'one', verdict, reasons, tookMs, succeeded: calls.ok };
     const gate: GateResults = {
       version: 1,
       gateId: 'run-1',
@@ -234,7 +243,7 @@ describe('the pack of a gate', () => {
 
   it('tells of its runs what they are', async () => {
     const known = { breaks: ['lost-writes'], verdict: 'pass' } as const;
-    for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { acknowledged: 200 }, { known }])
+    for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { succeeded: 200 }, { known }])
       await expect(verifyPack(packed(gateOf(change)), null)).rejects.toThrow('disagrees with the run one');
   });
 
@@ -321,7 +330,7 @@ function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupt
     'evidence.json': '{"version":1,"proofs":[]}',
     'results.json': JSON.stringify({
       ...(JSON.parse(files['results.json'] ?? '') as Results),
-      writes: { ok: 0, fail: 0, info: 0 },
+      calls: { ok: 0, fail: 0, info: 0 },
       checks: [],
       troubles,
       interrupted,
@@ -348,7 +357,7 @@ async function honestRun(): Promise<Record<string, string>> {
     nodes: NODES,
   } as const;
   const lines = [
-    { type: 'run', at: 0, version: 1, ...about, claims: SCENARIOS.get('node-kill')?.claims },
+    { ...LAB.run.op({ version: 2, ...about, claims: SCENARIOS.get('node-kill')?.claims }), time: 0 },
     ...story.lines,
   ];
   const directory = path.join(place, 'made');
@@ -365,7 +374,7 @@ async function honestRun(): Promise<Record<string, string>> {
   const draft = {
     ...sampleResults(),
     ...about,
-    writes: { ok: 2, fail: 0, info: 0 },
+    calls: { ok: 2, fail: 0, info: 0 },
     measurements: [],
     troubles: [],
   };

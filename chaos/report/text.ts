@@ -31,7 +31,7 @@ function renderResult({ results: result, proofs, directory }: Run): string {
       `seed ${result.seed}`,
       `run ${result.runId}`,
     ].join(', '),
-    `writes: ${result.writes.ok} acknowledged, ${result.writes.fail} refused, ${result.writes.info} unknown`,
+    `calls: ${result.calls.ok} succeeded, ${result.calls.fail} failed, ${result.calls.info} unknown`,
     '',
     ...table(
       ['measured', 'took', 'budget', ''],

@@ -2,10 +2,11 @@ import { valueAt } from './timeline.ts';
 import { TimelineOf } from './timeline-of.ts';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import { isolate } from '../core/grudges.ts';
+import { OBSERVED } from '../lattice/observations.ts';
 
 function timelineOf(story: Story) {
   const drawn = new TimelineOf(NODES);
-  for (const line of story.lines) drawn.take(line);
+  for (const op of story.lines) drawn.add(op);
   return drawn.timeline();
 }
 
@@ -38,7 +39,7 @@ describe('a timeline', () => {
 
   it('keeps what a lane says now, however often it has changed', () => {
     const drawn = new TimelineOf(NODES);
-    for (let at = 0; at < 50_000; at += 1) drawn.take({ type: 'root', at, node: 'a', root: at.toString(16) });
+    for (let at = 0; at < 50_000; at += 1) drawn.add({ ...OBSERVED.root.op(at.toString(16), 'a'), time: at });
     const roots = drawn.timeline().lanes[0]?.roots ?? [];
     expect(roots.length).toBeLessThanOrEqual(20_001);
     expect(valueAt(roots, 49_999)).toBe((49_999).toString(16));

@@ -4,9 +4,13 @@ import { FACT_PREFIX } from '../lattice/keys.ts';
 import type { FaultSpec } from '../faults/registry.ts';
 import { lungsOf } from '../faults/schema.ts';
 import type { Operation } from '../workloads/adapter/adapter-lines.ts';
-import { Operations } from '../workloads/adapter/adapter-operations.ts';
-import type { HistoryLine, LineOf } from '../core/history/line.ts';
 import type { Change, Lane, LaneMode, Mark, Timeline, Write } from './timeline.ts';
+import type { Op, OpOf } from '../core/history/op.ts';
+import { Calls } from '../core/history/call.ts';
+import { LAB, FAULT } from '../core/history/events.ts';
+import { OBSERVED } from '../lattice/observations.ts';
+import { STORE } from '../lattice/workloads/calls.ts';
+import { operationOf } from '../workloads/adapter/adapter-lines.ts';
 
 interface GrowingLane extends Lane {
   readonly modes: Change<LaneMode>[];
@@ -38,8 +42,7 @@ const WRITES_MAX = 200_000;
 export class TimelineOf {
   readonly #lanes: ReadonlyMap<string, GrowingLane>;
   readonly #readers: number;
-  readonly #operations = new Operations();
-  readonly #asked = new Map<number, string>();
+  readonly #calls = new Calls();
   readonly #writes = new Map<string, GrowingWrite>();
   readonly #bands: GrowingBand[] = [];
   readonly #marks: Mark[] = [];
@@ -51,58 +54,23 @@ export class TimelineOf {
     this.#readers = nodes.length - 1;
   }
 
-  take(line: HistoryLine): void {
-    this.#from = Math.min(this.#from, line.at);
-    this.#to = Math.max(this.#to, line.at);
-    const operation = this.#operations.take(line);
+  add(op: Op): void {
+    this.#from = Math.min(this.#from, op.time);
+    this.#to = Math.max(this.#to, op.time);
+    const { time: at, node = '' } = op;
+    const call = this.#calls.add(op);
+    const operation = operationOf(call);
     if (operation !== null) this.#answered(operation);
-    switch (line.type) {
-      case 'status':
-        return change(this.#lanes.get(line.node)?.modes, line.at, line.mode);
-      case 'unreachable':
-        return change(this.#lanes.get(line.node)?.modes, line.at, 'down');
-      case 'root':
-        return change(this.#lanes.get(line.node)?.roots, line.at, line.root);
-      case 'invoke':
-        // The lab tracks when a write becomes readable on each node only for these keys.
-        if (line.f === 'write' && line.key.startsWith(FACT_PREFIX)) this.#asked.set(line.op, line.key);
-        return;
-      case 'ok':
-        return this.#acknowledged(line);
-      case 'fail':
-      case 'info':
-        this.#asked.delete(line.op);
-        return;
-      case 'seen':
-        return seen(this.#writes.get(line.key), line.node, line.at);
-      case 'fault':
-        return this.#fault(line);
-      case 'force':
-        this.#marks.push({ at: line.at, label: forced(line.mode), node: line.node });
-        return;
-      case 'mark':
-        this.#marks.push({ at: line.at, label: line.mark, node: line.node });
-        return;
-      case 'died':
-        this.#marks.push({ at: line.at, label: 'crashed', node: line.node });
-        return;
-      case 'limit':
-        this.#marks.push({ at: line.at, label: `timeout: ${line.what}`, node: '' });
-        return;
-      case 'genesis':
-      case 'payment':
-      case 'balances':
-      case 'ledger-fault':
-      case 'run':
-      case 'readback':
-      case 'measured':
-      case 'unmeasured':
-      case 'entries':
-      case 'probe':
-      case 'traffic':
-      case 'final':
-        return;
-    }
+    if (STORE.write.is(call) && call.outcome === 'ok') this.#acknowledged(call.input.key, node, at);
+    if (OBSERVED.status.is(op)) change(this.#lanes.get(node)?.modes, at, op.value.mode);
+    if (OBSERVED.unreachable.is(op)) change(this.#lanes.get(node)?.modes, at, 'down');
+    if (OBSERVED.root.is(op)) change(this.#lanes.get(node)?.roots, at, op.value);
+    if (OBSERVED.seen.is(op)) seen(this.#writes.get(op.value), node, at);
+    if (OBSERVED.force.is(op)) this.#marks.push({ at, label: forced(op.value), node });
+    if (FAULT.is(op)) this.#fault(op);
+    if (LAB.mark.is(op)) this.#marks.push({ at, label: op.value, node });
+    if (LAB.died.is(op)) this.#marks.push({ at, label: 'crashed', node });
+    if (LAB.limit.is(op)) this.#marks.push({ at, label: `timeout: ${op.value.what}`, node });
   }
 
   timeline(): Timeline {
@@ -116,10 +84,8 @@ export class TimelineOf {
     };
   }
 
-  #acknowledged({ op, node, at }: LineOf<'ok'>): void {
-    const key = this.#asked.get(op);
-    this.#asked.delete(op);
-    if (key === undefined || this.#writes.size >= WRITES_MAX) return;
+  #acknowledged(key: string, node: string, at: number): void {
+    if (!key.startsWith(FACT_PREFIX) || this.#writes.size >= WRITES_MAX) return;
     this.#writes.set(key, { key, node, ackedAt: at, seenBy: new Set(), lastSeenAt: at });
   }
 
@@ -130,7 +96,7 @@ export class TimelineOf {
     if (f === 'read') change(lane?.reads, endedAt, value);
   }
 
-  #fault({ id, phase, at, spec, nodes }: LineOf<'fault'>): void {
+  #fault({ time: at, value: { id, phase, spec, nodes } }: OpOf<typeof FAULT>): void {
     if (phase === 'begun')
       this.#bands.push({ id, from: at, to: null, label: labelOf(spec), nodes: struck(spec, nodes) });
     const open = this.#bands.findLast((band) => band.id === id);
@@ -142,7 +108,7 @@ function labelOf(spec: FaultSpec): string {
   return FAULT_LABELS[spec.kind === 'partition' ? `${lungsOf(spec)}-cut` : spec.kind] ?? spec.kind;
 }
 
-function forced(mode: LineOf<'force'>['mode']): string {
+function forced(mode: string | null): string {
   return mode === null ? 'automatic again' : `${mode} forced`;
 }
 

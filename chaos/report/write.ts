@@ -19,7 +19,7 @@ import { TimelineOf } from './timeline-of.ts';
 export async function runAndReport(options: RunOptions): Promise<Run> {
   const { target, nodes } = options;
   const timeline = new TimelineOf(target.layout(nodes).nodes);
-  const ended = await run({ ...options, listener: (line) => timeline.take(line) });
+  const ended = await run({ ...options, listener: (op) => timeline.add(op) });
   const { results, proofs, directory } = ended;
   const [evidence, { translations }] = [{ version: results.version, proofs }, target];
   const page = renderReport({ results, evidence, timeline: timeline.timeline(), translations });

@@ -1,5 +1,5 @@
 /**
- * The history of a run while it is being written. Each line goes to the file and to the listeners and is then
+ * The history of a run while it is being written. Each operation goes to the file and to the listeners and is then
  * forgotten, so a run of hours needs no more memory than one of seconds.
  */
 import { createWriteStream } from 'node:fs';
@@ -7,22 +7,26 @@ import type { WriteStream } from 'node:fs';
 import { once } from 'node:events';
 import { MACHINE_TIME } from '../util/time.ts';
 import type { Time } from '../util/time.ts';
-import type { HistoryLine } from './line.ts';
+import type { Outcome } from './call.ts';
+import { TRUSTED_VALUES } from './op.ts';
+import type { Op } from './op.ts';
 
-/** A line without its time, distributed over the union. */
-export type Happening = HistoryLine extends infer Line
-  ? Line extends HistoryLine
-    ? Omit<Line, 'at'>
-    : never
-  : never;
+/** A call whose invocation is recorded. */
+export interface OpenCall {
+  readonly invokedAt: number;
+  /** Call it once. @param value JSON. @returns the time that is recorded */
+  complete(outcome: Outcome, value?: unknown, error?: string): number;
+}
 
 export class History {
   readonly #file: WriteStream | null;
   #time: Time = MACHINE_TIME;
-  readonly #listeners: ((line: HistoryLine) => void)[] = [];
+  readonly #listeners: ((op: Op) => void)[] = [];
   #startedMonotonic = MACHINE_TIME.now();
   #startedEpoch = MACHINE_TIME.epochMs();
-  #ops = 0;
+  /** by node: the processes without an open call, the longest idle first */
+  readonly #idle = new Map<string | undefined, { readonly process: number; readonly since: number }[]>();
+  #processes = 0;
 
   /** @param file null: lines go only to the listeners */
   constructor(file: string | null) {
@@ -45,24 +49,34 @@ export class History {
     return epochMs - this.#startedEpoch;
   }
 
-  /** A new number for an operation. */
-  nextOp(): number {
-    this.#ops += 1;
-    return this.#ops;
-  }
-
-  /** Calls the listener with every line that is added from now on. */
-  listen(listener: (line: HistoryLine) => void): void {
+  /** Calls the listener with every operation that is added from now on. */
+  listen(listener: (op: Op) => void): void {
     this.#listeners.push(listener);
   }
 
-  /** @returns the time recorded in the line */
-  add(happening: Happening, at: number = this.now()): number {
-    const { type, ...rest } = happening;
-    const line = { type, at: tenths(at), ...rest } as HistoryLine;
-    for (const listener of this.#listeners) listener(line);
-    this.#file?.write(`${JSON.stringify(line)}\n`);
-    return line.at;
+  /** Records the invocation of a client, on a process that has no open call and has never ended with `info`. */
+  invoke({ f, value, node }: Pick<Op, 'f' | 'value' | 'node'>, time: number = this.now()): OpenCall {
+    const idle = this.#idle.get(node) ?? [];
+    this.#idle.set(node, idle);
+    const isFree = (idle[0]?.since ?? Infinity) < tenths(time);
+    const process = (isFree ? idle.shift()?.process : undefined) ?? this.#processes++;
+    return {
+      invokedAt: this.add({ process, type: 'invoke', f, value, node }, time),
+      complete: (type, output = null, error = undefined) => {
+        const since = this.add({ process, type, f, value: output, node, error });
+        if (type !== 'info') idle.push({ process, since });
+        return since;
+      },
+    };
+  }
+
+  /** Records an event; clients use `invoke`. @returns the time that is recorded */
+  add(untimed: Omit<Op, 'time'>, time: number = this.now()): number {
+    const op = { ...untimed, time: tenths(time) };
+    if (typeof op.value === 'object' && op.value !== null) TRUSTED_VALUES.add(op.value);
+    for (const listener of this.#listeners) listener(op);
+    this.#file?.write(`${JSON.stringify(op)}\n`);
+    return op.time;
   }
 
   async close(): Promise<void> {

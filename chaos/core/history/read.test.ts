@@ -2,15 +2,17 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import fc from 'fast-check';
 import { History } from './history.ts';
-import { HistoryLine } from './line.ts';
-import { HistoryUnreadableError, readHistory } from './read.ts';
+import { HistoryUnreadableError, Op } from './op.ts';
+import { readHistory } from './read.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
+import { Calls } from './call.ts';
+import { LAB, FAULT } from './events.ts';
 
 const directory = newDirectory();
 
-async function linesOf(file: string): Promise<readonly HistoryLine[]> {
-  const lines: HistoryLine[] = [];
-  for await (const line of readHistory(file)) lines.push(line);
+async function linesOf(file: string): Promise<readonly Op[]> {
+  const lines: Op[] = [];
+  for await (const op of readHistory(file)) lines.push(op);
   return lines;
 }
 
@@ -20,31 +22,50 @@ function fileOf(name: string, text: string | Uint8Array): string {
   return file;
 }
 
-const MARK = '{"type":"mark","at":1,"mark":"steady","node":""}';
+const MARK = '{"process":"lab","type":"info","f":"mark","value":"steady","time":1}';
 
 describe('a history', () => {
   it('is read as it was written', async () => {
     const file = path.join(directory, 'written.jsonl');
     const history = new History(file);
-    const heard: HistoryLine[] = [];
-    history.listen((line) => heard.push(line));
-    history.add({
-      type: 'invoke',
-      f: 'write',
-      op: history.nextOp(),
-      node: 'a',
-      key: 'ç\n"',
-      value: 'v1',
-    });
-    history.add({ type: 'ok', f: 'write', op: 1, node: 'a', acks: 1 });
+    const heard: Op[] = [];
+    history.listen((op) => heard.push(op));
+    history.invoke({ f: 'store.write', node: 'a', value: { key: 'ç\n"' } }).complete('ok', { acks: 1 });
     history.add(
-      { type: 'fault', id: 0, phase: 'begun', spec: { kind: 'kill', nodes: ['a'] }, nodes: ['a'] },
+      FAULT.op({ id: 0, phase: 'begun', spec: { kind: 'kill', nodes: ['a'] }, nodes: ['a'] }),
       12.34,
     );
-    history.add({ type: 'measured', what: 'x', from: 0, ms: null, budgetMs: 5, round: 1 });
+    history.add(LAB.measured.op({ what: 'x', from: 0, ms: null, budgetMs: 5, round: 1 }));
     await history.close();
     expect(await linesOf(file)).toEqual(heard);
-    expect(heard[2]?.at).toBe(12.3);
+    expect(heard[2]?.time).toBe(12.3);
+  });
+
+  it('gives a process one call at a time, and none after an unknown outcome', () => {
+    const history = new History(null);
+    const processes: unknown[] = [];
+    history.listen(({ type, process }) => type === 'invoke' && processes.push(process));
+    const invoke = (time: number) => history.invoke({ f: 'a.call', value: null }, time);
+    const [first, second] = [invoke(0), invoke(0)];
+    first.complete('info');
+    second.complete('fail');
+    for (const time of [0, 1e8, 1e8]) invoke(time);
+    expect(processes).toEqual([0, 1, 2, 1, 3]);
+  });
+
+  it('is paired into calls, of which an unended one has an unknown outcome', () => {
+    const calls = new Calls();
+    const invocation = { process: 0, type: 'invoke', f: 'a.call', value: 1, time: 1 } as const;
+    for (const process of [0, 1]) calls.add({ ...invocation, process });
+    expect(calls.add({ ...invocation, type: 'ok', value: 2, time: 3 })).toMatchObject({
+      input: 1,
+      output: 2,
+      outcome: 'ok',
+      invokedAt: 1,
+      endedAt: 3,
+    });
+    expect(() => calls.add({ ...invocation, process: 1 })).toThrow('two calls open');
+    expect(calls.close()).toMatchObject([{ process: 1, outcome: 'info', endedAt: Infinity }]);
   });
 
   it('is refused where it is cut short, where a line is no line, and where one never ends', async () => {
@@ -80,7 +101,7 @@ describe('a line', () => {
     const anything = fc.oneof(
       fc.json(),
       fc
-        .record({ type: fc.constantFrom('ok', 'invoke', 'fault', 'entries'), f: fc.json(), at: fc.double() })
+        .record({ type: fc.constantFrom('ok', 'invoke'), process: fc.nat(), f: fc.json(), time: fc.double() })
         .map((one) => JSON.stringify(one)),
     );
     await fc.assert(fc.asyncProperty(anything, (text) => expectReadOrRefused(Buffer.from(text))));
@@ -90,7 +111,7 @@ describe('a line', () => {
     const line = JSON.parse(MARK) as Record<string, unknown>;
     fc.assert(
       fc.property(fc.constantFrom(...Object.keys(line)), fc.jsonValue(), (field, value) => {
-        const parsed = HistoryLine.safeParse({ ...line, [field]: value });
+        const parsed = Op.safeParse({ ...line, [field]: value });
         if (parsed.success) expect(parsed.data).toMatchObject({ [field]: value });
       }),
     );

@@ -12,7 +12,6 @@ import { struckBy } from '../../faults/registry.ts';
 import { NodeStartError } from '../cluster.ts';
 import { evidenceOf, FaultError, liftQuietly } from '../fault.ts';
 import type { Evidence } from '../fault.ts';
-import type { LineOf } from '../history/line.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Lab } from '../lab.ts';
 import { errorMessage } from '../util/error-message.ts';
@@ -20,6 +19,8 @@ import { poll } from '../util/poll.ts';
 import type { Action, Clients, Hold } from '../workload.ts';
 import { withLeader } from './schedule.ts';
 import type { ActionStep, FaultStep, Step } from './schedule.ts';
+import type { OpOf } from '../history/op.ts';
+import { LAB, FAULT } from '../history/events.ts';
 
 export interface NemesisOptions {
   /** false: no proof probes the network between all nodes, which takes a second of processor time. Default true */
@@ -176,8 +177,8 @@ export class Nemesis {
       spec,
       cluster.nodes.map(({ name }) => name),
     );
-    const mark = (phase: LineOf<'fault'>['phase'], at = history.now()): number =>
-      history.add({ type: 'fault', id, phase, spec, nodes }, at);
+    const mark = (phase: OpOf<typeof FAULT>['value']['phase'], at = history.now()): number =>
+      history.add(FAULT.op({ id, phase, spec, nodes }), at);
     const doubts: string[] = [];
     const record = (state: string, evidence: Evidence): void => {
       doubts.push(...evidence.checks.flatMap(({ claim, holds }) => (holds ? [] : claim)));
@@ -274,7 +275,7 @@ export class Nemesis {
     if ((round.open -= 1) > 0) return false;
     const recover = async (): Promise<void> => {
       const healedAt = Math.max(round.healedAt, await round.started);
-      this.lab.history.add({ type: 'mark', mark: 'healed', node: '' }, healedAt);
+      this.lab.history.add(LAB.mark.op('healed'), healedAt);
       for (const clients of this.#clients) await clients.recover?.(healedAt);
     };
     round.recovered.resolve(this.#track(recover()));

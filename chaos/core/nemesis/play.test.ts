@@ -9,7 +9,6 @@ import type { Evidence, Fault } from '../fault.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { isolate } from '../grudges.ts';
 import { History } from '../history/history.ts';
-import type { HistoryLine } from '../history/line.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Time } from '../util/time.ts';
 import { seeded } from '../util/seeded.ts';
@@ -22,13 +21,16 @@ import { Nemesis } from './nemesis.ts';
 import { play } from './play.ts';
 import type { Step } from './schedule.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
+import type { Op } from '../history/op.ts';
+import { LAB, FAULT } from '../history/events.ts';
+import { OBSERVED } from '../../lattice/observations.ts';
 
 function kill(id: number, at: number, holdMs: number): Step {
   return { id, at, holdMs, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } };
 }
 
 interface Played {
-  readonly lines: readonly HistoryLine[];
+  readonly lines: readonly Op[];
   readonly proofs: readonly { readonly what: string; readonly evidence: Evidence }[];
 }
 
@@ -43,9 +45,9 @@ async function played(
   const { time } = cluster;
   const history = new History(null);
   history.goBy(time);
-  const lines: HistoryLine[] = [];
+  const lines: Op[] = [];
   const proofs: Played['proofs'][number][] = [];
-  history.listen((line) => lines.push(line));
+  history.listen((op) => lines.push(op));
   const lab = {
     cluster: Object.assign(cluster, leader && { leader }),
     secrets: new Secrets(),
@@ -68,8 +70,8 @@ async function played(
 }
 
 /** What faults did, in the order in which they did it. */
-function phases(lines: readonly HistoryLine[]): readonly string[] {
-  return lines.flatMap((line) => (line.type === 'fault' ? [`#${line.id} ${line.phase}`] : []));
+function phases(lines: readonly Op[]): readonly string[] {
+  return lines.flatMap((op) => (FAULT.is(op) ? [`#${op.value.id} ${op.value.phase}`] : []));
 }
 
 describe('a schedule is played', () => {
@@ -87,7 +89,7 @@ describe('a schedule is played', () => {
       'fault 1, kill: gone: true',
     ]);
     const checking = new CheckerSet([honestRoot, limits], NODES);
-    for (const line of lines) checking.take(line);
+    for (const op of lines) checking.add(op);
     expect(checking.verdicts().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
   });
 
@@ -107,14 +109,14 @@ describe('a schedule is played', () => {
     };
     const { lines, proofs } = await played([kill(0, 500, 1_000), kill(1, 2_500, 1_000)], failsOnce);
     expect(phases(lines).slice(0, 4)).toEqual(['#0 begun', '#0 unproven', '#0 lifted', '#0 gone']);
-    const [begun, unproven] = lines.filter(({ type }) => type === 'fault').map(({ at }) => at);
+    const [begun, unproven] = lines.filter(FAULT.is).map(({ time }) => time);
     expect((unproven ?? 0) - (begun ?? 0)).toBeCloseTo(700, 0);
     expect(phases(lines)).toContain('#1 complete');
     expect(proofs[0]).toMatchObject({
       what: expect.stringMatching(/^fault 0, .*: in effect$/),
       evidence: { ok: false, checks: [{ claim: 'no such rule', holds: false }] },
     });
-    expect(lines.filter(({ type }) => type === 'final')).toHaveLength(NODES.length);
+    expect(lines.filter(OBSERVED.final.is)).toHaveLength(NODES.length);
   });
 
   it('with steps that take no time, also two at once', async () => {
@@ -123,13 +125,13 @@ describe('a schedule is played', () => {
       { ...forced, id: 0, nodes: ['node1'] },
       { ...forced, id: 1, nodes: ['node2'] },
     ]);
-    expect(lines.filter(({ type }) => type === 'force')).toHaveLength(4);
+    expect(lines.filter(OBSERVED.force.is)).toHaveLength(4);
   });
 
   it('round by round, each after the recovery from the one before', async () => {
     const { lines } = await played([kill(0, 500, 1_000), { ...kill(1, 500, 1_000), round: 2 }]);
-    const recoveredAt = lines.find((line) => line.type === 'mark' && line.mark === 'recovered')?.at ?? NaN;
-    const begunAt = lines.find((line) => line.type === 'fault' && line.id === 1)?.at;
+    const recoveredAt = lines.find((op) => LAB.mark.is(op) && op.value === 'recovered')?.time ?? NaN;
+    const begunAt = lines.find((op) => FAULT.is(op) && op.value.id === 1)?.time;
     expect(begunAt).toBeGreaterThanOrEqual(recoveredAt + 500);
   });
 
@@ -140,9 +142,7 @@ describe('a schedule is played', () => {
     const { lines } = await played([{ ...kill(0, 500, 1_000), leader: 'node1' }, follower], undefined, {
       leader,
     });
-    const killed = lines.flatMap((line) =>
-      line.type === 'fault' && line.phase === 'begun' ? line.nodes : [],
-    );
+    const killed = lines.flatMap((op) => (FAULT.is(op) && op.value.phase === 'begun' ? op.value.nodes : []));
     expect(killed).toEqual(['node3', 'node2']);
   });
 

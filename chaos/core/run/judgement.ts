@@ -3,11 +3,12 @@ import { CheckerSet } from '../checker.ts';
 import type { Checker, CheckResult } from '../checker.ts';
 import { limits } from '../limits.ts';
 import { staysUp } from '../stays-up.ts';
-import type { HistoryLine } from '../history/line.ts';
 import type { Properties } from '../history/properties.ts';
 import { Tally } from '../history/tally.ts';
 import type { Measurement } from '../lab.ts';
 import type { TargetSchema } from '../scenario/scenario.ts';
+import type { Op } from '../history/op.ts';
+import { LAB } from '../history/events.ts';
 
 /** The checkers of a run. No exception can switch off the last two. */
 export function checkersOf(
@@ -32,11 +33,11 @@ export class Judgement {
     this.#checking = new CheckerSet(checkers, nodes);
   }
 
-  take(line: HistoryLine): void {
-    this.tally.take(line);
-    this.#checking.take(line);
-    if (line.type !== 'measured') return;
-    const { what, from, ms, budgetMs, round } = line;
+  add(op: Op): void {
+    this.tally.add(op);
+    this.#checking.add(op);
+    if (!LAB.measured.is(op)) return;
+    const { what, from, ms, budgetMs, round } = op.value;
     this.measurements.push({ what, from, ms: ms ?? Infinity, budgetMs, round });
   }
 

@@ -104,7 +104,8 @@ export const Results = z.strictObject({
   reasons: Texts,
   /** why a fault of this run is not proven; null: all are */
   unproven: Text.nullable(),
-  writes: z.strictObject({ ok: Count, fail: Count, info: Count }),
+  /** of clients, by outcome */
+  calls: z.strictObject({ ok: Count, fail: Count, info: Count }),
   measurements: z.array(Measurement).max(100_000).readonly(),
   checks: z.array(CheckResult).max(1_000).readonly(),
   exceptions: z.array(Exception).max(1_000).readonly().optional(),
@@ -174,7 +175,8 @@ export const GateResults = z.strictObject({
         verdict: Verdict,
         reasons: Texts,
         tookMs: Milliseconds,
-        acknowledged: Count,
+        /** calls of clients */
+        succeeded: Count,
         known: Known.optional(),
         /** it was inconclusive, and the next run counts instead */
         isRepeated: z.literal(true).optional(),
@@ -192,10 +194,10 @@ export type GateResults = z.infer<typeof GateResults>;
 
 /** The part of a run's results that the gate's results repeat. */
 export function toldByGate(
-  { scenario, verdict, reasons, tookMs, writes }: Results,
+  { scenario, verdict, reasons, tookMs, calls }: Results,
   directory: string,
 ): GateResults['runs'][number] {
-  return { scenario, directory, verdict, reasons, tookMs, acknowledged: writes.ok };
+  return { scenario, directory, verdict, reasons, tookMs, succeeded: calls.ok };
 }
 
 /** What a run left: its results, the evidence of its faults, and where its files are. */

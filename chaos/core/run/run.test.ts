@@ -33,7 +33,7 @@ describe('a run that the lab cannot finish', () => {
   const broken: Checker = {
     name: 'broken',
     claim: 'it holds',
-    begin: () => ({ take: () => undefined, verdict: () => judged([{ what: 'no', at: 1, node: null }], '') }),
+    begin: () => ({ add: () => undefined, verdict: () => judged([{ what: 'no', at: 1, node: null }], '') }),
   };
 
   it('fails if any checker has seen a violation', async () => {

@@ -15,7 +15,6 @@ import { seeded } from '../util/seeded.ts';
 import { MACHINE_TIME } from '../util/time.ts';
 import { runClients } from '../workload.ts';
 import type { Clients } from '../workload.ts';
-import type { HistoryLine } from '../history/line.ts';
 import { Nemesis } from '../nemesis/nemesis.ts';
 import { play } from '../nemesis/play.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
@@ -30,6 +29,8 @@ import { checkersOf, Judgement } from './judgement.ts';
 import { unprovenOf, verdictOf } from './verdict.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import type { Opened, Target } from '../target.ts';
+import type { Op } from '../history/op.ts';
+import { LAB } from '../history/events.ts';
 
 export interface RunOptions {
   readonly target: Target;
@@ -48,7 +49,7 @@ export interface RunOptions {
   /** real nodes must meet their budgets, and not only the generous limits */
   readonly strictTiming?: boolean;
   /** gets every line of the history */
-  readonly listener?: (line: HistoryLine) => void;
+  readonly listener?: (op: Op) => void;
   /** Replaces the scenario's steps, which then only prepare the cluster. Faults that it leaves in force are healed. */
   readonly act?: (nemesis: Nemesis, clients: readonly Clients[]) => Promise<void>;
 }
@@ -99,7 +100,7 @@ class Running {
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
     this.#history = new History(path.join(this.#directory, FILES.history));
     this.#judgement = new Judgement(checkersOf(target, scenario), this.#nodes);
-    this.#history.listen((line) => this.#judgement.take(line));
+    this.#history.listen((op) => this.#judgement.add(op));
     if (options.listener !== undefined) this.#history.listen(options.listener);
   }
 
@@ -143,7 +144,7 @@ class Running {
       tookMs: Math.round(performance.now() - clock),
       ...verdictOf(findings),
       unproven: unprovenOf(findings)[0] ?? null,
-      writes: tally.counts,
+      calls: tally.counts,
       // JSON has no Infinity, so "never" is stored as null.
       measurements: measurements.map((one) => ({ ...one, ms: Number.isFinite(one.ms) ? one.ms : null })),
       checks,
@@ -163,7 +164,7 @@ class Running {
     const [history, runId] = [this.#history, this.#runId];
     const { claims, exceptions } = scenario;
     const about = { runId, scenario: this.#name, backend, seed, nodes: this.#nodes, claims, exceptions };
-    history.add({ type: 'run', version: 1, ...about }, 0);
+    history.add(LAB.run.op({ version: 2, ...about }), 0);
     const planned = scheduleOf(this.#options);
     const opening = target.open({
       runId,
@@ -175,7 +176,7 @@ class Running {
       died: ({ node, exitCode, said }) => {
         this.#hasDeath = true;
         progress(`${node} ended by itself`);
-        history.add({ type: 'died', node, exitCode, said: this.#secrets.redact(said) });
+        history.add(LAB.died.op({ exitCode, said: this.#secrets.redact(said) }, node));
       },
       secrets: this.#secrets,
       keepLogs: (started) => this.#keepLogs(started),
@@ -232,11 +233,11 @@ class Running {
     if (ms < 0) {
       progress(`not measured, the new state was there before its cause: ${what}`);
       const why = 'the new state was there before its cause';
-      if (budgetMs !== null) this.#history.add({ type: 'unmeasured', from, what, why, budgetMs, round });
+      if (budgetMs !== null) this.#history.add(LAB.unmeasured.op({ from, what, why, budgetMs, round }));
       return;
     }
     const strict = strictTiming && { isStrict: true as const };
-    this.#history.add({ type: 'measured', ...measurement, ...strict, ms: Number.isFinite(ms) ? ms : null });
+    this.#history.add(LAB.measured.op({ ...measurement, ...strict, ms: Number.isFinite(ms) ? ms : null }));
   }
 
   /** Records why the run ended before its end: either the system is to blame, or there is a trouble. */
@@ -246,7 +247,7 @@ class Running {
       void this.#troubles.push(trouble(kind, what));
     if (error instanceof LimitExceededError) {
       const { what, limitMs, seen } = error;
-      return void this.#history.add({ type: 'limit', what, limitMs, seen: this.#secrets.redactAll(seen) });
+      return void this.#history.add(LAB.limit.op({ what, limitMs, seen: this.#secrets.redactAll(seen) }));
     }
     if (error instanceof ScenarioUnsupportedError) return add('unsupported', error.why);
     if (error instanceof FaultUnsupportedError)

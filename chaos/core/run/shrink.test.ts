@@ -6,6 +6,7 @@ import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
 import { run } from './run.ts';
 import { shrinkRun } from './shrink.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
+import { FAULT } from '../history/events.ts';
 
 const HOLD_MS = 2_000;
 
@@ -16,8 +17,8 @@ const neverKilled: Checker = {
   begin: () => {
     let killed = 0;
     return {
-      take: (line) => {
-        if (line.type === 'fault' && line.phase === 'begun' && line.nodes.includes('node2')) killed += 1;
+      add: (op) => {
+        if (FAULT.is(op) && op.value.phase === 'begun' && op.value.nodes.includes('node2')) killed += 1;
       },
       verdict: () =>
         judged(

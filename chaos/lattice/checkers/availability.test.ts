@@ -1,5 +1,5 @@
 import { judge } from '../../../test/support/lab/judge.ts';
-import { NODES, Story } from '../../../test/support/lab/story.ts';
+import { header, NODES, Story } from '../../../test/support/lab/story.ts';
 import { availability } from './availability.ts';
 
 const KEY = 'fact/1';
@@ -27,7 +27,7 @@ describe('availability', () => {
       'b',
       5_000,
       { f: 'write', key: KEY, value: '1' },
-      { type: 'ok', f: 'write', acks: 1, refused: [5_001, 6_001] },
+      { type: 'ok', acks: 1, refused: [5_001, 6_001] },
       2_000,
     );
     expect(textsOf(story)).toEqual(['b refused a write for 1000 ms']);
@@ -36,7 +36,7 @@ describe('availability', () => {
   it('counts from the first failure on, and excuses only a fault of the node and its aftermath', () => {
     const story = answering('simulated');
     for (let at = 6_000; at <= 12_000; at += 500)
-      story.write('b', at, KEY, at, {}, { type: 'fail', reason: 'no' });
+      story.write('b', at, KEY, at, {}, { type: 'fail', error: 'no' });
     expect(textsOf(story)).toEqual(['no successful write on b for 6005 ms']);
     story.fault({ kind: 'freeze', nodes: ['b'] }, 6_000, 7_000, ['b']);
     expect(textsOf(story)).toEqual(['no successful write on b for 2955 ms']);
@@ -47,16 +47,7 @@ describe('availability', () => {
 
 function answering(backend = 'processes'): Story {
   const story = new Story();
-  story.lines.push({
-    type: 'run',
-    at: 0,
-    version: 1,
-    runId: '',
-    scenario: '',
-    backend,
-    seed: 1,
-    nodes: NODES,
-  });
+  story.lines.push(header(backend));
   for (const node of NODES) story.write(node, 0, KEY, node);
   story.read('a', 10, KEY, []);
   return story;

@@ -7,10 +7,12 @@
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
 import { excuses, FaultWindows } from './windows.ts';
-import type { HistoryLine } from '../../core/history/line.ts';
 import { limitMs } from '../budgets.ts';
 import { FACT_PREFIX } from '../keys.ts';
-import { isEnd } from './operations.ts';
+import type { Op } from '../../core/history/op.ts';
+import { Calls } from '../../core/history/call.ts';
+import { LAB } from '../../core/history/events.ts';
+import { STORE } from '../workloads/calls.ts';
 
 export const availability: Checker = {
   name: 'availability',
@@ -36,7 +38,7 @@ interface Gap {
 
 class Availability implements Checking {
   readonly #windows = new FaultWindows();
-  readonly #attempts = new Map<number, { readonly kind: Kind; readonly at: number }>();
+  readonly #calls = new Calls();
   /** by kind and node: the failures since the last success */
   readonly #open = new Map<string, Gap>();
   readonly #gaps: Gap[] = [];
@@ -49,24 +51,19 @@ class Availability implements Checking {
     this.#idle = new Set(nodes);
   }
 
-  take(line: HistoryLine): void {
-    this.#windows.take(line);
-    if (line.type === 'run') this.#backend = line.backend;
-    const isPlain =
-      line.type === 'invoke' && (line.f === 'read' || (line.f === 'write' && line.w === undefined));
-    if (isPlain && line.key.startsWith(FACT_PREFIX))
-      this.#attempts.set(line.op, { kind: line.f === 'read' ? 'reads' : 'writes', at: line.at });
-    if (!isEnd(line)) return;
-    const attempt = this.#attempts.get(line.op);
-    this.#attempts.delete(line.op);
-    if (attempt === undefined) return;
-    const { kind, at } = attempt;
-    const { node } = line;
-    const refused = 'refused' in line ? line.refused : undefined;
+  add(op: Op): void {
+    this.#windows.add(op);
+    if (LAB.run.is(op)) this.#backend = op.value.backend;
+    const call = this.#calls.add(op);
+    if (!STORE.read.is(call) && !(STORE.write.is(call) && call.input.w === undefined)) return;
+    if (!call.input.key.startsWith(FACT_PREFIX)) return;
+    const kind = call.f === STORE.read.f ? 'reads' : 'writes';
+    const { node, invokedAt: at } = call;
+    const refused = call.output?.refused;
     const place = `${kind} ${node}`;
-    const gap: Gap = { kind, how: 'no', node, from: this.#open.get(place)?.from ?? at, to: line.at };
+    const gap: Gap = { kind, how: 'no', node, from: this.#open.get(place)?.from ?? at, to: op.time };
     if (refused !== undefined) this.#gaps.push({ ...gap, how: 'refused', from: refused[0], to: refused[1] });
-    if (line.type !== 'ok') return void this.#open.set(place, gap);
+    if (call.outcome !== 'ok') return void this.#open.set(place, gap);
     this.#open.delete(place);
     if (gap.to - gap.from > SHORT_MS) this.#gaps.push(gap);
     if (kind === 'writes') this.#idle.delete(node);

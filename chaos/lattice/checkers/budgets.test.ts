@@ -1,26 +1,15 @@
 import { judge } from '../../../test/support/lab/judge.ts';
-import type { HistoryLine } from '../../core/history/line.ts';
+import { header } from '../../../test/support/lab/story.ts';
 import { budgets } from './budgets.ts';
+import type { Op } from '../../core/history/op.ts';
+import { LAB } from '../../core/history/events.ts';
 
 const FAILOVER = { what: 'a cut off → sync_mode HTTP', budgetMs: 1_500 };
 const RECOVERY = { what: 'healed → all on P2P, new writes everywhere', budgetMs: 2_000 };
 
-function verdictOf(
-  backend: string,
-  times: readonly (number | null)[],
-  more: object = {},
-  ...others: HistoryLine[]
-) {
-  const measured = times.map((ms) => ({
-    type: 'measured',
-    at: 0,
-    from: 0,
-    round: 0,
-    ms,
-    ...FAILOVER,
-    ...more,
-  }));
-  return judge(budgets, [{ type: 'run', at: 0, backend }, ...measured, ...others] as HistoryLine[]).verdict;
+function verdictOf(backend: string, times: readonly (number | null)[], more: object = {}, ...others: Op[]) {
+  const measured = times.map((ms) => LAB.measured.op({ from: 0, round: 0, ms, ...FAILOVER, ...more }));
+  return judge(budgets, [header(backend), ...measured.map((op) => ({ ...op, time: 0 })), ...others]).verdict;
 }
 
 it.each([
@@ -49,14 +38,7 @@ it.each([
 });
 
 it('passes nothing that was not measured', () => {
-  const open = {
-    type: 'unmeasured',
-    at: 0,
-    from: 0,
-    why: 'it was so before',
-    round: 0,
-    ...FAILOVER,
-  } as const;
+  const open = { ...LAB.unmeasured.op({ from: 0, why: 'it was so before', round: 0, ...FAILOVER }), time: 0 };
   expect(verdictOf('containers', [])).toBe('unknown');
   expect(verdictOf('containers', [1_000], {}, open)).toBe('unknown');
   expect(verdictOf('containers', [9_000], {}, open)).toBe('fail');

@@ -5,9 +5,10 @@
  */
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Condition, Finding, Checking, Violation } from '../../core/checker.ts';
-import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import { RECOVERY, seriesOf } from '../../core/history/measures.ts';
 import { limitMs } from '../budgets.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { LAB } from '../../core/history/events.ts';
 
 export const budgets: Checker = {
   name: 'budgets',
@@ -24,18 +25,18 @@ export const STRICT_SAMPLES = 20;
 /** A scenario may name a budget of its own, beyond the limits of the table. Real nodes may take this multiple of it. */
 const TOLERANCE = 3;
 
-type Measured = LineOf<'measured'> & { readonly budgetMs: number };
+type Measured = OpOf<typeof LAB.measured>['value'] & { readonly budgetMs: number };
 
 class Budgets implements Checking {
   readonly #measured: Measured[] = [];
-  readonly #unmeasured: LineOf<'unmeasured'>[] = [];
+  readonly #unmeasured: OpOf<typeof LAB.unmeasured>['value'][] = [];
   #backend = 'simulated';
 
-  take(line: HistoryLine): void {
-    if (line.type === 'run') this.#backend = line.backend;
-    if (line.type === 'unmeasured') this.#unmeasured.push(line);
-    if (line.type === 'measured' && line.budgetMs !== null)
-      this.#measured.push({ ...line, budgetMs: line.budgetMs });
+  add(op: Op): void {
+    if (LAB.run.is(op)) this.#backend = op.value.backend;
+    if (LAB.unmeasured.is(op)) this.#unmeasured.push(op.value);
+    if (LAB.measured.is(op) && op.value.budgetMs !== null)
+      this.#measured.push({ ...op.value, budgetMs: op.value.budgetMs });
   }
 
   verdict(): Finding {

@@ -5,12 +5,15 @@
  */
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
-import type { HistoryLine } from '../../core/history/line.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { Reachability } from '../reachability.ts';
 import type { Period } from '../reachability.ts';
-import { Writes } from './operations.ts';
+import { writesOf } from './operations.ts';
+import type { Op } from '../../core/history/op.ts';
+import { Calls } from '../../core/history/call.ts';
+import { LAB, FAULT } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
 
 export const carried: Checker = {
   name: 'carried',
@@ -29,7 +32,7 @@ interface Fact {
 class Carried implements Checking {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
-  readonly #writes = new Writes();
+  readonly #calls = new Calls();
   readonly #facts: Fact[] = [];
   /** by key, then by node: when the key became readable */
   readonly #seen = new Map<string, Map<string, number>>();
@@ -41,18 +44,15 @@ class Carried implements Checking {
     this.#reachability = new Reachability(nodes);
   }
 
-  take(line: HistoryLine): void {
-    this.#reachability.take(line);
-    for (const { key, node, invokedAt, endedAt, outcome } of this.#writes.take(line))
+  add(op: Op): void {
+    this.#reachability.add(op);
+    for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#facts.push({ key, node, invokedAt, endedAt });
-    if (['seen', 'fault', 'limit'].includes(line.type))
-      this.#watchedUntil = Math.max(this.#watchedUntil, line.at);
-    if (line.type === 'seen')
-      this.#seen.set(
-        line.key,
-        (this.#seen.get(line.key) ?? new Map<string, number>()).set(line.node, line.at),
-      );
+    if (OBSERVED.seen.is(op) || FAULT.is(op) || LAB.limit.is(op))
+      this.#watchedUntil = Math.max(this.#watchedUntil, op.time);
+    if (OBSERVED.seen.is(op))
+      this.#seen.set(op.value, (this.#seen.get(op.value) ?? new Map<string, number>()).set(op.node, op.time));
   }
 
   verdict(): Finding {

@@ -6,7 +6,9 @@ import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Finding, Checking } from '../../core/checker.ts';
-import type { HistoryLine } from '../../core/history/line.ts';
+import type { Op } from '../../core/history/op.ts';
+import { LAB } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
 
 export const convergence: Checker = {
   name: 'convergence',
@@ -26,17 +28,17 @@ class Convergence implements Checking {
     this.#nodes = nodes;
   }
 
-  take(line: HistoryLine): void {
-    if (line.type === 'mark') this.#marks.add(line.mark);
-    for (const { key, records } of line.type === 'entries' ? line.entries : []) {
+  add(op: Op): void {
+    if (LAB.mark.is(op)) this.#marks.add(op.value);
+    for (const { key, records } of OBSERVED.entries.is(op) ? op.value : []) {
       const ids = records
         .filter(({ value, expiry }) => value !== null && expiry !== true)
         .map(({ id }) => id);
       if (ids.length > 0 && !isReserved(key)) this.#values.push(ids.join());
     }
-    if (line.type !== 'final') return;
-    this.#finals.set(line.node, {
-      root: line.root,
+    if (!OBSERVED.final.is(op)) return;
+    this.#finals.set(op.node, {
+      root: op.value.root,
       values: hash('sha256', this.#values.toSorted().join(' ')),
     });
     this.#values = [];

@@ -8,7 +8,9 @@ import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
-import type { FinalEntry, HistoryLine, LineOf } from '../../core/history/line.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { OBSERVED } from '../observations.ts';
+import type { FinalEntry } from '../observations.ts';
 
 export const honestRoot: Checker = {
   name: 'honest-root',
@@ -33,9 +35,9 @@ class HonestRoot implements Checking {
     this.#unread = new Set(nodes);
   }
 
-  take(line: HistoryLine): void {
-    if (line.type === 'entries') for (const entry of line.entries) this.#add(entry);
-    if (line.type === 'final') this.#judge(line);
+  add(op: Op): void {
+    if (OBSERVED.entries.is(op)) for (const entry of op.value) this.#addEntry(entry);
+    if (OBSERVED.final.is(op)) this.#judge(op);
   }
 
   verdict(): Finding {
@@ -46,7 +48,7 @@ class HonestRoot implements Checking {
     );
   }
 
-  #add({ key, records, listed }: FinalEntry): void {
+  #addEntry({ key, records, listed }: FinalEntry): void {
     if (records.length > 0)
       this.#leaves.push(
         leafOf(
@@ -63,7 +65,8 @@ class HonestRoot implements Checking {
     if (JSON.stringify(found) !== JSON.stringify(wanted)) this.#unlisted.push(key);
   }
 
-  #judge({ node, at, root, size, told, counts, isSteady }: LineOf<'final'>): void {
+  #judge({ node, time: at, value }: OpOf<typeof OBSERVED.final>): void {
+    const { root, size, told, counts, isSteady } = value;
     const object = (what: string): void => void this.#violations.push({ what, at, node });
     const computed = digestOf(this.#leaves.toSorted(), 0);
     // Answers from different moments cannot be compared.

@@ -1,12 +1,15 @@
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import { judge } from '../../../test/support/lab/judge.ts';
+import { header } from '../../../test/support/lab/story.ts';
 import { bridge, isolate } from '../../core/grudges.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
-import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import { repeatsKeystream } from '../capture.ts';
 import { carried } from './carried.ts';
 import { modeHonesty } from './mode-honesty.ts';
 import { modeTraffic, privateTraffic } from './traffic.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { LAB, FAULT } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
 
 const NODES = ['a', 'b', 'c'];
 const [CUT_AT, HEALED_AT, END] = [1_000, 21_000, 60_000];
@@ -48,30 +51,30 @@ describe('mode-honesty', () => {
   it('allows a moment of another mode on real nodes, but not in the simulator', () => {
     const lines = run(cut('http'), says({ 5_000: 'HTTP', 5_500: 'P2P' }));
     expect(judge(modeHonesty, lines).verdict).toBe('pass');
-    const first = { type: 'run', at: 0, backend: 'simulated' } as LineOf<'run'>;
+    const first = header('simulated');
     expect(judge(modeHonesty, [first, ...lines]).verdict).toBe('fail');
   });
 
   it('fails a mode whose lung has no peer', () => {
-    const lonely = { ...status('b', 700, 'P2P'), p2pUp: 0 };
+    const lonely = status('b', 700, 'P2P', 0);
     expect(judge(modeHonesty, run(cut('http'), [lonely])).verdict).toBe('fail');
   });
 
   it('expects the forced lung', () => {
-    const forced = { type: 'force', at: 30_000, node: 'a', mode: 'HTTP' } as const;
+    const forced = { ...OBSERVED.force.op('HTTP', 'a'), time: 30_000 };
     expect(judge(modeHonesty, run(cut('http'), [forced])).verdict).toBe('fail');
     expect(judge(modeHonesty, run(cut('http'), [forced, ...says({ 30_100: 'HTTP' })])).verdict).toBe('pass');
   });
 
   it('expects NONE from a node whose forced lung is cut', () => {
-    const forced = { type: 'force', at: 0, node: 'a', mode: 'P2P' } as const;
+    const forced = { ...OBSERVED.force.op('P2P', 'a'), time: 0 };
     const saying = (mode: SyncMode) => run(P2P_CUT, [forced, ...says({ 2_000: mode, 22_000: 'P2P' })]);
     expect(judge(modeHonesty, saying('HTTP')).verdict).toBe('fail');
     expect(judge(modeHonesty, saying('NONE')).verdict).toBe('pass');
   });
 
   it('is open if the node that had to change did not answer', () => {
-    const silent = { type: 'unreachable', at: 900, node: 'a', reason: 'no answer' } as const;
+    const silent = { ...OBSERVED.unreachable.op('no answer', 'a'), time: 900 };
     expect(judge(modeHonesty, run(P2P_CUT, [silent, ...says({ 22_000: 'P2P' })])).verdict).toBe('unknown');
   });
 });
@@ -106,13 +109,9 @@ describe('carried', () => {
 });
 
 describe('captured traffic', () => {
-  const sent = (mode: 'P2P' | 'HTTP', captured: LineOf<'traffic'>['captured']): HistoryLine => ({
-    type: 'traffic',
-    at: 1,
-    node: 'a',
-    mode,
-    valueBytes: 1_000,
-    captured,
+  const sent = (mode: 'P2P' | 'HTTP', captured: OpOf<typeof OBSERVED.traffic>['value']['captured']): Op => ({
+    ...OBSERVED.traffic.op({ mode, valueBytes: 1_000, captured }, 'a'),
+    time: 1,
   });
   const overP2p = { p2p: 4_000, http: 200, readable: [] };
 
@@ -147,7 +146,7 @@ function cut(...ports: string[]): FaultSpec {
 }
 
 /** A history with one fault, in which all nodes begin on P2P. */
-function run(spec: FaultSpec, lines: readonly HistoryLine[]): readonly HistoryLine[] {
+function run(spec: FaultSpec, lines: readonly Op[]): readonly Op[] {
   const nodes = 'nodes' in spec ? spec.nodes : [];
   const phases = [
     ['begun', CUT_AT],
@@ -155,31 +154,32 @@ function run(spec: FaultSpec, lines: readonly HistoryLine[]): readonly HistoryLi
     ['lifted', HEALED_AT],
     ['gone', HEALED_AT + 50],
   ] as const;
-  const all: readonly HistoryLine[] = [
-    { type: 'mark', at: 0, mark: 'steady', node: '' },
+  const all: readonly Op[] = [
+    { ...LAB.mark.op('steady'), time: 0 },
     ...NODES.map((node) => status(node, 0, 'P2P')),
-    ...phases.map(([phase, at]) => ({ type: 'fault', at, id: 0, phase, spec, nodes }) as const),
+    ...phases.map(([phase, at]) => ({ ...FAULT.op({ id: 0, phase, spec, nodes }), time: at })),
     ...lines,
-    { type: 'mark', at: END, mark: 'recovered', node: '' },
+    { ...LAB.mark.op('recovered'), time: END },
   ];
-  return all.toSorted((a, b) => a.at - b.at);
+  return all.toSorted((a, b) => a.time - b.time);
 }
 
-function status(node: string, at: number, mode: SyncMode): LineOf<'status'> {
-  return { type: 'status', at, node, mode, forced: null, p2pUp: 2, httpUp: 2 };
+function status(node: string, at: number, mode: SyncMode, p2pUp = 2): OpOf<typeof OBSERVED.status> {
+  return { ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp: 2 }, node), time: at };
 }
 
 /** @param modes of node a, by time */
-function says(modes: Record<number, SyncMode>): readonly HistoryLine[] {
+function says(modes: Record<number, SyncMode>): readonly Op[] {
   return Object.entries(modes).map(([at, mode]) => status('a', Number(at), mode));
 }
 
 /** A write on node a. @param seen by node: when it became readable */
-function fact(at: number, seen: Record<string, number>): readonly HistoryLine[] {
-  const [key, op] = [`fact/a/${at}`, at];
+function fact(at: number, seen: Record<string, number>): readonly Op[] {
+  const key = `fact/a/${at}`;
+  const about = { process: at, f: 'store.write', node: 'a' };
   return [
-    { type: 'invoke', f: 'write', at, op, node: 'a', key, value: 'v' },
-    { type: 'ok', f: 'write', at: at + 5, op, node: 'a', acks: 1 },
-    ...Object.entries(seen).map(([node, seenAt]) => ({ type: 'seen', at: seenAt, node, key }) as const),
+    { ...about, type: 'invoke', value: { key, value: 'v' }, time: at },
+    { ...about, type: 'ok', value: { acks: 1 }, time: at + 5 },
+    ...Object.entries(seen).map(([node, seenAt]) => ({ ...OBSERVED.seen.op(key, node), time: seenAt })),
   ];
 }

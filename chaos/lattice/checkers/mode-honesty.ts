@@ -9,10 +9,12 @@
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import { judged, sometimes, unknown } from '../../core/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
-import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { Reachability } from '../reachability.ts';
 import type { Period } from '../reachability.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { LAB } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
 
 export const modeHonesty: Checker = {
   name: 'mode-honesty',
@@ -34,7 +36,7 @@ type Report = Span;
 class ModeHonesty implements Checking {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
-  readonly #answers: LineOf<'status' | 'unreachable'>[] = [];
+  readonly #answers: Op[] = [];
   #steadyAt: number | null = null;
   #endedAt = 0;
 
@@ -43,11 +45,11 @@ class ModeHonesty implements Checking {
     this.#reachability = new Reachability(nodes);
   }
 
-  take(line: HistoryLine): void {
-    this.#reachability.take(line);
-    this.#endedAt = Math.max(this.#endedAt, line.at);
-    if (line.type === 'status' || line.type === 'unreachable') this.#answers.push(line);
-    if (line.type === 'mark' && line.mark === 'steady') this.#steadyAt ??= line.at;
+  add(op: Op): void {
+    this.#reachability.add(op);
+    this.#endedAt = Math.max(this.#endedAt, op.time);
+    if (OBSERVED.status.is(op) || OBSERVED.unreachable.is(op)) this.#answers.push(op);
+    if (LAB.mark.is(op) && op.value === 'steady') this.#steadyAt ??= op.time;
   }
 
   verdict(): Finding {
@@ -57,7 +59,7 @@ class ModeHonesty implements Checking {
     const spans = this.#nodes
       .flatMap((node) => spansOf(node, periods))
       .map((span) => ({ span, during: within(span, reports.get(span.node) ?? []) }));
-    const statuses = this.#answers.filter((line) => line.type === 'status');
+    const statuses = this.#answers.filter(OBSERVED.status.is);
     const violations = [
       ...statuses.flatMap(contradictions),
       ...spans.flatMap(({ span, during }) => this.#judge(span, during)),
@@ -79,10 +81,10 @@ class ModeHonesty implements Checking {
   }
 
   #reportsOf(node: string): readonly Report[] {
-    const own = this.#answers.filter((line) => line.node === node).toSorted((a, b) => a.at - b.at);
-    return own.flatMap((line, i) =>
-      line.type === 'status'
-        ? { node, from: line.at, to: own[i + 1]?.at ?? this.#endedAt, mode: line.mode }
+    const own = this.#answers.filter((op) => op.node === node).toSorted((a, b) => a.time - b.time);
+    return own.flatMap((op, i) =>
+      OBSERVED.status.is(op)
+        ? { node, from: op.time, to: own[i + 1]?.time ?? this.#endedAt, mode: op.value.mode }
         : [],
     );
   }
@@ -127,7 +129,8 @@ function within({ from, to }: Span, reports: readonly Report[]): readonly Report
     .map((report) => ({ ...report, from: Math.max(from, report.from), to: Math.min(to, report.to) }));
 }
 
-function contradictions({ at, node, mode, p2pUp, httpUp }: LineOf<'status'>): readonly Violation[] {
+function contradictions({ time: at, node, value }: OpOf<typeof OBSERVED.status>): readonly Violation[] {
+  const { mode, p2pUp, httpUp } = value;
   const isContradiction = (mode === 'P2P' && p2pUp === 0) || (mode === 'HTTP' && httpUp === 0);
   if (!isContradiction) return [];
   return [{ what: `${node} reported ${mode} at ${Math.round(at)} ms, but had no ${mode} peer`, at, node }];

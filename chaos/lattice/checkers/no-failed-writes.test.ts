@@ -1,13 +1,26 @@
-import type { HistoryLine } from '../../core/history/line.ts';
 import { noFailedWrites } from './no-failed-writes.ts';
 import { judge } from '../../../test/support/lab/judge.ts';
+import type { Op } from '../../core/history/op.ts';
+import { opsOf } from '../../core/history/call.ts';
+import type { Call } from '../../core/history/call.ts';
 
-const WRITES: readonly HistoryLine[] = Array.from({ length: 20 }, (_, i) => i + 1).flatMap(
-  (op): readonly HistoryLine[] => [
-    { type: 'invoke', f: 'write', at: op, op, node: 'a', key: `k${op}`, value: `v${op}` },
-    { type: 'ok', f: 'write', at: op + 1, op, node: 'a', acks: 1 },
-  ],
-);
+function call(at: number, f: string, input: object, end: Partial<Call>): readonly Op[] {
+  return opsOf({
+    process: at,
+    f,
+    node: 'b',
+    input,
+    output: null,
+    outcome: 'ok',
+    invokedAt: at,
+    endedAt: at + 10,
+    ...end,
+  });
+}
+
+const WRITES = Array.from({ length: 20 }, (_, i) =>
+  call(i, 'store.write', { key: `k${i}`, value: `v${i}` }, { output: { acks: 1 } }),
+).flat();
 
 describe('writes that may not fail', () => {
   it('pass when all succeed, and prove nothing when they are few', () => {
@@ -16,10 +29,9 @@ describe('writes that may not fail', () => {
   });
 
   it.each(['fail', 'info'] as const)('fail the run when one ends as %s, with its node and reason', (type) => {
-    const lines: readonly HistoryLine[] = [
+    const lines: readonly Op[] = [
       ...WRITES,
-      { type: 'invoke', f: 'batch', at: 50, op: 50, node: 'b', entries: [['k', 'v']] },
-      { type, at: 60, op: 50, node: 'b', reason: '503 no lung' },
+      ...call(50, 'store.batch', { entries: [['k', 'v']] }, { outcome: type, error: '503 no lung' }),
     ];
     const { verdict, violations } = judge(noFailedWrites, lines);
     expect(verdict).toBe('fail');
@@ -27,10 +39,7 @@ describe('writes that may not fail', () => {
   });
 
   it('are no reads', () => {
-    const read: readonly HistoryLine[] = [
-      { type: 'invoke', f: 'read', at: 50, op: 50, node: 'b', key: 'k' },
-      { type: 'fail', at: 60, op: 50, node: 'b', reason: 'no answer' },
-    ];
+    const read = call(50, 'store.read', { key: 'k' }, { outcome: 'fail', error: 'no answer' });
     expect(judge(noFailedWrites, [...WRITES, ...read]).verdict).toBe('pass');
   });
 });

@@ -2,10 +2,11 @@
  * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
  * judges do not count, nor writes that need other members.
  */
-import type { HistoryLine } from '../../core/history/line.ts';
 import { judged, unknown } from '../../core/checker.ts';
 import type { Checker, Finding, Checking, Violation } from '../../core/checker.ts';
-import { Writes } from './operations.ts';
+import { writesOf } from './operations.ts';
+import type { Op } from '../../core/history/op.ts';
+import { Calls } from '../../core/history/call.ts';
 
 export const noFailedWrites: Checker = {
   name: 'no-failed-writes',
@@ -16,19 +17,19 @@ export const noFailedWrites: Checker = {
 const WRITES_MIN = 10;
 
 class NoFailedWrites implements Checking {
-  readonly #writes = new Writes();
+  readonly #calls = new Calls();
   readonly #failed: Violation[] = [];
   #succeeded = 0;
 
-  take(line: HistoryLine): void {
-    const [write] = this.#writes.take(line);
+  add(op: Op): void {
+    const [write] = writesOf(this.#calls.add(op));
     if (write === undefined) return;
     const { node, outcome, call } = write;
     if (outcome === 'ok') this.#succeeded += 1;
     else if (call.w === undefined && call.invalid === undefined && call.status !== 404 && call.status !== 412)
       this.#failed.push({
-        what: `a write on ${node} failed: ${call.reason ?? ''}`,
-        at: line.at,
+        what: `a write on ${node} failed: ${op.error ?? ''}`,
+        at: op.time,
         node,
       });
   }

@@ -1,19 +1,12 @@
 import { judge } from '../../../test/support/lab/judge.ts';
-import type { LineOf } from '../../core/history/line.ts';
 import { PROBED } from './probed.ts';
+import { OBSERVED } from '../observations.ts';
 
 describe.each(PROBED)('$name', (checker) => {
-  const probe = (found: string | null, isControl = false) =>
-    ({
-      type: 'probe',
-      at: 5,
-      node: 'b',
-      check: checker.name,
-      what: 'a request',
-      wanted: ['401'],
-      found,
-      isControl,
-    }) as LineOf<'probe'>;
+  const probe = (found: string | null, isControl = false) => ({
+    ...OBSERVED.probe.op({ check: checker.name, what: 'a request', wanted: ['401'], found, isControl }, 'b'),
+    time: 5,
+  });
 
   it('passes if every probe got a right answer', () => {
     expect(judge(checker, [probe('401'), probe('401', true)]).verdict).toBe('pass');

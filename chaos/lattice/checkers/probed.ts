@@ -4,10 +4,11 @@
  */
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker } from '../../core/checker.ts';
-import type { LineOf } from '../../core/history/line.ts';
 import type { PromiseId } from '../../core/util/promises.ts';
+import type { OpOf } from '../../core/history/op.ts';
+import { OBSERVED } from '../observations.ts';
 
-type Probe = LineOf<'probe'>;
+type Asked = OpOf<typeof OBSERVED.probe>;
 
 export const PROBED: readonly Checker[] = [
   probed('members-only', 'non-members are rejected', 'P6'),
@@ -18,25 +19,29 @@ export const PROBED: readonly Checker[] = [
   probed('restored-copy', 'a restored node replaces no write that it has forgotten', 'P5'),
 ];
 
-function probed(name: Probe['check'], claim: string, promise: PromiseId): Checker {
+function probed(name: string, claim: string, promise: PromiseId): Checker {
   return {
     name,
     claim,
     promises: [promise],
     needsRealNodes: true,
     begin: () => {
-      const probes: Probe[] = [];
+      const probes: Asked[] = [];
       return {
-        take: (line) => void (line.type === 'probe' && line.check === name && probes.push(line)),
+        add: (op) => void (OBSERVED.probe.is(op) && op.value.check === name && probes.push(op)),
         verdict: () => {
-          const unexpected = probes.filter(({ wanted, found }) => found === null || !wanted.includes(found));
-          const wrong = unexpected.filter(({ found, isControl }) => found !== null && isControl !== true);
+          const unexpected = probes.filter(
+            ({ value: { wanted, found } }) => found === null || !wanted.includes(found),
+          );
+          const wrong = unexpected.filter(
+            ({ value: { found, isControl } }) => found !== null && isControl !== true,
+          );
           return sometimes(
             judged(
-              wrong.map((probe) => ({ what: inWords(probe), at: probe.at, node: probe.node })),
+              wrong.map((probe) => ({ what: inWords(probe), at: probe.time, node: probe.node })),
               `${probes.length} probes`,
             ),
-            [probes.some(({ isControl }) => isControl !== true), 'no probe was made'],
+            [probes.some(({ value: { isControl } }) => isControl !== true), 'no probe was made'],
             ...unexpected.slice(0, 10).map((probe) => [false, inWords(probe)] as const),
           );
         },
@@ -45,7 +50,7 @@ function probed(name: Probe['check'], claim: string, promise: PromiseId): Checke
   };
 }
 
-function inWords({ node, what, wanted, found }: Probe) {
+function inWords({ node, value: { what, wanted, found } }: Asked) {
   return found === null
     ? `${node}, ${what}: no answer`
     : `${node}, ${what}: ${found} instead of ${wanted.join(' / ')}`;

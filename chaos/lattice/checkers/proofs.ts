@@ -7,22 +7,23 @@ import type { NodeId } from '../../../node/protocol/ids.ts';
 import { judged, sometimes, type Checker, type Violation } from '../../core/checker.ts';
 import { jsonOrText } from '../../core/util/json.ts';
 import { labelOf } from '../keys.ts';
+import { Calls } from '../../core/history/call.ts';
+import { STORE } from '../workloads/calls.ts';
 
 export const proofs: Checker = {
   name: 'proofs',
   claim: 'every proof verifies offline, and proves the answer',
   promises: ['P8'],
   begin: () => {
-    const asked = new Map<number, string>();
+    const calls = new Calls();
     const violations: Violation[] = [];
     const counts = { present: 0, absent: 0 };
     return {
-      take(line) {
-        if (line.type === 'invoke' && line.f === 'prove') asked.set(line.op, line.key);
-        if (line.type !== 'ok' || line.f !== 'prove') return;
-        const { at, node, found, op } = line;
-        const key = asked.get(op) ?? '';
-        const proven = verifyDocument(line.proof, line.signer as NodeId);
+      add(op) {
+        const call = calls.add(op);
+        if (!STORE.prove.is(call) || call.outcome !== 'ok') return;
+        const [{ endedAt: at, node }, { key }, { found, proof, signer }] = [call, call.input, call.output];
+        const proven = verifyDocument(proof, signer as NodeId);
         const records = proven.ok && proven.winner !== null ? [proven.winner, ...proven.siblings] : [];
         const labels = records.map(({ value }) => (value === null ? null : labelOf(jsonOrText(value))));
         if (proven.ok && proven.key === key && textOf(labels) === textOf(found.values))

@@ -1,19 +1,21 @@
 /** What the captured traffic between members shows (../traffic.ts): which lung carries, and that nobody can read it. */
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
-import type { LineOf } from '../../core/history/line.ts';
 
-type Traffic = LineOf<'traffic'>;
+import type { Traffic } from '../observations.ts';
+import { OBSERVED } from '../observations.ts';
+
+type Capture = Traffic & { readonly node: string; readonly at: number };
 
 /** P3: a large value leaves a node over the lung that its `sync_mode` names. */
 export const modeTraffic: Checker = {
   name: 'mode-traffic',
   claim: 'writes leave a node on the port that its sync_mode names',
   promises: ['P3'],
-  begin: ofTraffic((lines) =>
+  begin: ofTraffic((captures) =>
     judged(
-      lines
-        .filter((line) => line.captured !== null && !isOnNamedLung(line))
+      captures
+        .filter((one) => one.captured !== null && !isOnNamedLung(one))
         .map(({ node, at, mode, valueBytes, captured }) => ({
           what:
             `${node} reported ${mode}, but sent ${captured?.p2p ?? 0} bytes over P2P and ` +
@@ -21,7 +23,7 @@ export const modeTraffic: Checker = {
           at,
           node,
         })),
-      summaryOf(lines),
+      summaryOf(captures),
     ),
   ),
 };
@@ -32,9 +34,9 @@ export const privateTraffic: Checker = {
   claim: 'traffic between members shows no key, value, root or node id',
   promises: ['P10'],
   needsRealNodes: true,
-  begin: ofTraffic((lines) =>
+  begin: ofTraffic((captures) =>
     judged(
-      lines.flatMap(({ node, at, captured }) =>
+      captures.flatMap(({ node, at, captured }) =>
         [
           ...(captured?.readable ?? []).map(
             (found) => `${node} sent ${found.text} in clear text over ${found.lung}`,
@@ -44,27 +46,28 @@ export const privateTraffic: Checker = {
             : []),
         ].map((what) => ({ what, at, node })),
       ),
-      summaryOf(lines),
+      summaryOf(captures),
     ),
   ),
 };
 
-export function isOnNamedLung({ mode, valueBytes, captured }: Omit<Traffic, 'at'>): boolean {
+export function isOnNamedLung({ mode, valueBytes, captured }: Traffic): boolean {
   return captured !== null && captured[mode === 'P2P' ? 'p2p' : 'http'] >= valueBytes;
 }
 
 /** A pass needs a capture in every mode in which one was tried. */
-function ofTraffic(judge: (lines: readonly Traffic[]) => Finding): Checker['begin'] {
+function ofTraffic(judge: (captures: readonly Capture[]) => Finding): Checker['begin'] {
   return () => {
-    const lines: Traffic[] = [];
+    const captures: Capture[] = [];
     return {
-      take: (line) => void (line.type === 'traffic' && lines.push(line)),
+      add: (op) =>
+        void (OBSERVED.traffic.is(op) && captures.push({ ...op.value, node: op.node, at: op.time })),
       verdict: () => {
-        const modes = new Set(['P2P', ...lines.map(({ mode }) => mode)]);
+        const modes = new Set(['P2P', ...captures.map(({ mode }) => mode)]);
         const isCaptured = (mode: string): boolean =>
-          lines.some((one) => one.mode === mode && one.captured !== null);
+          captures.some((one) => one.mode === mode && one.captured !== null);
         return sometimes(
-          judge(lines),
+          judge(captures),
           ...[...modes].map((mode) => [isCaptured(mode), `no complete capture in mode ${mode}`] as const),
         );
       },
@@ -72,13 +75,13 @@ function ofTraffic(judge: (lines: readonly Traffic[]) => Finding): Checker['begi
   };
 }
 
-function summaryOf(lines: readonly Traffic[]): string {
-  const { p2p, http } = countsOf(lines);
+function summaryOf(captures: readonly Capture[]): string {
+  const { p2p, http } = countsOf(captures);
   return `${p2p} captures in mode P2P, ${http} in mode HTTP`;
 }
 
-function countsOf(lines: readonly Traffic[]): { readonly p2p: number; readonly http: number } {
+function countsOf(captures: readonly Capture[]): { readonly p2p: number; readonly http: number } {
   const count = (mode: string): number =>
-    lines.filter((one) => one.mode === mode && one.captured !== null).length;
+    captures.filter((one) => one.mode === mode && one.captured !== null).length;
   return { p2p: count('P2P'), http: count('HTTP') };
 }

@@ -4,7 +4,8 @@ import type { Effect } from '../../faults/kind.ts';
 import { kindOf } from '../../faults/registry.ts';
 import type { FaultSpec } from '../../faults/registry.ts';
 import { coversPort } from '../../faults/schema.ts';
-import type { HistoryLine, LineOf } from '../../core/history/line.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { FAULT } from '../../core/history/events.ts';
 
 export interface FaultWindow {
   readonly id: number;
@@ -31,9 +32,9 @@ export class FaultWindows {
     return [...this.#windows.values()];
   }
 
-  take(line: HistoryLine): void {
-    if (line.type !== 'fault') return;
-    const { id, phase, spec, nodes, at } = line;
+  add(op: Op): void {
+    if (!FAULT.is(op)) return;
+    const [{ id, phase, spec, nodes }, at] = [op.value, op.time];
     const known = this.#windows.get(id) ?? {
       id,
       spec,
@@ -50,7 +51,7 @@ export class FaultWindows {
 }
 
 function timesOf(
-  phase: LineOf<'fault'>['phase'],
+  phase: OpOf<typeof FAULT>['value']['phase'],
   at: number,
   { liftingAt }: FaultWindow,
 ): Partial<FaultWindow> {

@@ -1,18 +1,20 @@
 import { CheckerSet } from '../../core/checker.ts';
 import { split } from '../../core/grudges.ts';
-import type { Payment } from './ledger-lines.ts';
-import { HistoryLine } from '../../core/history/line.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
 import { TWO_SITES } from './sites.ts';
+import type { Op } from '../../core/history/op.ts';
+import { opsOf } from '../../core/history/call.ts';
+import { FAULT } from '../../core/history/events.ts';
+import { LEDGER, PAY, completionOf } from './ops.ts';
+import type { Payment } from './ops.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4'];
 const SITES = ['north', 'south'];
 const CUT = { kind: 'partition', grudges: split(NODES, Object.values(TWO_SITES)), how: 'drop' } as const;
 
 const payment = (at: number, id: string, more: Partial<Payment> = {}): Payment => ({
-  type: 'payment',
-  at,
-  sentAt: at - 10,
+  invokedAt: at - 10,
+  endedAt: at,
   site: id.split('.')[0] ?? '',
   id,
   from: 'ana',
@@ -22,17 +24,18 @@ const payment = (at: number, id: string, more: Partial<Payment> = {}): Payment =
   entry: at,
   ...more,
 });
-const balances = (site: string, ana: number, more: object = {}): HistoryLine => ({
-  type: 'balances',
-  at: 30_000,
-  site,
-  status: 'serving',
-  accounts: [
-    ['ana', ana, 0],
-    ['bia', 100 - ana, 0],
-  ],
-  isFinal: true,
-  ...more,
+const balances = (site: string, ana: number, more: object = {}): Op => ({
+  ...LEDGER.balances.op({
+    site,
+    status: 'serving',
+    accounts: [
+      ['ana', ana, 0],
+      ['bia', 100 - ana, 0],
+    ],
+    isFinal: true,
+    ...more,
+  }),
+  time: 30_000,
 });
 
 /** Both sites pay in a cut from 1 s to 8 s. */
@@ -42,28 +45,29 @@ const PAID = [
   payment(10_000, 'north.4', { amount: 60, purpose: 'whole-balance' }),
 ];
 
-function verdicts(paid: readonly Payment[], extra: readonly HistoryLine[] = [], ana = 0) {
+function verdicts(paid: readonly Payment[], extra: readonly (Op | Payment)[] = [], ana = 0) {
   const finals = SITES.flatMap((site) =>
-    paid.map((one) => ({ ...one, at: 20_000, site, purpose: 'final' as const })),
+    paid.map((one) => ({ ...one, endedAt: 20_000, site, purpose: 'final' as const })),
   );
-  const phases = Object.entries({
-    begun: 1_000,
-    complete: 1_000,
-    lifting: 8_000,
-    lifted: 8_000,
-    gone: 8_000,
-  });
-  const lines = [
+  const phases = [
+    ['begun', 1_000],
+    ['complete', 1_000],
+    ['lifting', 8_000],
+    ['lifted', 8_000],
+    ['gone', 8_000],
+  ] as const;
+  const lines: readonly (Op | Payment)[] = [
     {
-      type: 'genesis',
-      at: 0,
-      issued: [
-        ['ana', 100],
-        ['bia', 0],
-      ],
-      witnesses: Object.entries(TWO_SITES),
+      ...LEDGER.genesis.op({
+        issued: [
+          ['ana', 100],
+          ['bia', 0],
+        ],
+        witnesses: Object.entries(TWO_SITES),
+      }),
+      time: 0,
     },
-    ...phases.map(([phase, at]) => ({ type: 'fault', at, id: 0, phase, spec: CUT, nodes: [] })),
+    ...phases.map(([phase, at]) => ({ ...FAULT.op({ id: 0, phase, spec: CUT, nodes: [] }), time: at })),
     ...paid,
     payment(11_000, 'north.1', { site: 'south', entry: 3_000 }),
     payment(11_000, 'north.1', { amount: 11, outcome: 'id-reused' }),
@@ -72,10 +76,15 @@ function verdicts(paid: readonly Payment[], extra: readonly HistoryLine[] = [], 
     ...extra,
   ];
   const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);
-  for (const line of lines) checkers.take(HistoryLine.parse(line));
+  for (const op of lines.flatMap((one) => ('process' in one ? one : opsOfPayment(one)))) checkers.add(op);
   return checkers
     .verdicts()
     .flatMap(({ checker, verdict }) => (verdict === 'pass' ? [] : `${checker} ${verdict}`));
+}
+
+function opsOfPayment({ invokedAt, endedAt, outcome, entry, ...input }: Payment): readonly Op[] {
+  const call = { process: 0, f: PAY.f, node: '', input, output: { outcome, entry }, invokedAt, endedAt };
+  return opsOf({ ...call, outcome: completionOf(outcome) });
 }
 
 it('passes a sound history', () => {
@@ -146,7 +155,7 @@ it('finds the rejection of a payer who had the money at that site', () => {
     ['caio', 1_000],
   ] as const;
   const rejected = payment(12_000, 'south.8', { from: 'caio', outcome: 'no-funds' });
-  const genesis = { type: 'genesis', at: 0, issued, witnesses: Object.entries(TWO_SITES) } as const;
+  const genesis = { ...LEDGER.genesis.op({ issued, witnesses: Object.entries(TWO_SITES) }), time: 0 };
   expect(verdicts(PAID, [genesis])).not.toContain('payments-go-on fail');
   expect(verdicts(PAID, [genesis, rejected])).toContain('payments-go-on fail');
 });

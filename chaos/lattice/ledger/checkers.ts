@@ -6,9 +6,11 @@ import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Finding, Violation } from '../../core/checker.ts';
 import { cutsLink, FaultWindows } from '../checkers/windows.ts';
 import type { FaultWindow } from '../checkers/windows.ts';
-import { homeOf, type Payment } from './ledger-lines.ts';
-import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import { Reachability } from '../reachability.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { Calls } from '../../core/history/call.ts';
+import { LEDGER, homeOf, paymentOf } from './ops.ts';
+import type { Payment } from './ops.ts';
 
 /** A client pays five times a second, so this is generous. */
 const GAP_LIMIT_MS = 4_000;
@@ -30,12 +32,15 @@ interface Told {
   readonly finals: Map<string, Payment[]>;
 }
 
+type Report = OpOf<typeof LEDGER.balances>['value'] & Pick<Payment, 'endedAt'>;
+
 class Payments {
-  genesis: LineOf<'genesis'> | null = null;
+  readonly #calls = new Calls();
+  genesis: OpOf<typeof LEDGER.genesis>['value'] | null = null;
   readonly ids = new Map<string, Told>();
   readonly faults = new FaultWindows();
-  readonly ledgerFaults: LineOf<'ledger-fault'>[] = [];
-  readonly finalBalances = new Map<string, LineOf<'balances'>>();
+  readonly ledgerFaults: OpOf<typeof LEDGER.fault>[] = [];
+  readonly finalBalances = new Map<string, Report>();
   /** first answers that settled a transfer */
   readonly settled: Payment[] = [];
   /** by site: when it first reported a fork */
@@ -46,12 +51,18 @@ class Payments {
   readonly contradictions: Violation[] = [];
   readonly counts = { reports: 0, rejected: 0, repeatedElsewhere: 0, reused: 0 };
 
-  take(line: HistoryLine): void {
-    this.faults.take(line);
-    if (line.type === 'genesis') this.genesis = line;
-    if (line.type === 'ledger-fault') this.ledgerFaults.push(line);
-    if (line.type === 'payment') this.#takePayment(line);
-    if (line.type === 'balances') this.#takeBalances(line);
+  add(op: Op): void {
+    this.faults.add(op);
+    if (LEDGER.genesis.is(op)) this.genesis = op.value;
+    if (LEDGER.fault.is(op)) this.ledgerFaults.push(op);
+    if (LEDGER.balances.is(op)) this.#addReport({ ...op.value, endedAt: op.time });
+    this.#addPayment(paymentOf(this.#calls.add(op)));
+  }
+
+  /** A payment without an answer may have been settled. */
+  close(): this {
+    for (const call of this.#calls.close()) this.#addPayment(paymentOf(call));
+    return this;
   }
 
   /** A site may stop at a fork only if one of its nodes has lost its disk, and it has had a second process. */
@@ -59,12 +70,13 @@ class Payments {
     const witnesses = new Map(this.genesis?.witnesses).get(site) ?? [];
     const hasLost = ({ spec, nodes }: FaultWindow): boolean =>
       ['restore', 'wipe'].includes(spec.kind) && nodes.some((node) => witnesses.includes(node));
-    const hadOther = this.ledgerFaults.some((fault) => fault.site === site);
+    const hadOther = this.ledgerFaults.some((fault) => fault.value.site === site);
     return this.finalBalances.get(site)?.status === 'forked' && hadOther && this.faults.all.some(hasLost);
   }
 
-  #takePayment(payment: Payment): void {
-    const { id, sentAt, site, outcome, purpose } = payment;
+  #addPayment(payment: Payment | null): void {
+    if (payment === null) return;
+    const { id, invokedAt: sentAt, site, outcome, purpose } = payment;
     const told: Told = this.ids.get(id) ?? {
       sentAt,
       contents: new Map(),
@@ -94,18 +106,19 @@ class Payments {
     else if (site !== decided.site && purpose === undefined) this.counts.repeatedElsewhere += 1;
   }
 
-  #takeBalances(line: LineOf<'balances'>): void {
+  #addReport(report: Report): void {
     this.counts.reports += 1;
-    if (line.status === 'forked' && !this.forkedAt.has(line.site)) this.forkedAt.set(line.site, line.at);
-    if (line.isFinal === true) this.finalBalances.set(line.site, line);
-    for (const [account, balance, share] of line.accounts)
+    if (report.status === 'forked' && !this.forkedAt.has(report.site))
+      this.forkedAt.set(report.site, report.endedAt);
+    if (report.isFinal === true) this.finalBalances.set(report.site, report);
+    for (const [account, balance, share] of report.accounts)
       if (Math.min(balance, share) < 0)
-        keep(this.negative, `${account} has a balance or share of ${Math.min(balance, share)}`, line);
-    const [found = 0, issued = 0] = [line.accounts, this.genesis?.issued ?? []].map((accounts) =>
+        keep(this.negative, `${account} has a balance or share of ${Math.min(balance, share)}`, report);
+    const [found = 0, issued = 0] = [report.accounts, this.genesis?.issued ?? []].map((accounts) =>
       accounts.reduce((sum, [, amount]) => sum + amount, 0),
     );
     if (found !== issued)
-      keep(this.wrongSums, `the balances add up to ${found}, but ${issued} were issued`, line);
+      keep(this.wrongSums, `the balances add up to ${found}, but ${issued} were issued`, report);
   }
 }
 
@@ -130,7 +143,7 @@ function checker(
     claim,
     begin: (_nodes, share) => {
       const [payments, reachability] = [share(Payments), share(Reachability)];
-      return { take: () => undefined, verdict: () => judge(payments, reachability) };
+      return { add: () => undefined, verdict: () => judge(payments.close(), reachability) };
     },
   };
 }
@@ -141,7 +154,7 @@ function noOverdraft({ genesis, ids, settled, negative, counts }: Payments): Fin
   const balances = new Map(genesis?.issued);
   const changes = settled.flatMap((payment) => [
     { at: ids.get(payment.id)?.sentAt ?? 0, account: payment.to, by: payment.amount, payment },
-    { at: payment.at, account: payment.from, by: -payment.amount, payment },
+    { at: payment.endedAt, account: payment.from, by: -payment.amount, payment },
   ]);
   // A run may end before a payer learns the outcome. That transfer may have been settled too.
   for (const { sentAt, contents, decided } of ids.values())
@@ -258,13 +271,13 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
       if (isSplit || hasStopped) continue;
       judgedSites += 1;
       const own = settled.filter(
-        (one) => one.site === site && one.sentAt >= cut.completeAt && one.at <= cut.liftingAt,
+        (one) => one.site === site && one.invokedAt >= cut.completeAt && one.endedAt <= cut.liftingAt,
       );
-      const times = [cut.completeAt, ...own.map(({ at }) => at), cut.liftingAt];
+      const times = [cut.completeAt, ...own.map(({ endedAt }) => endedAt), cut.liftingAt];
       const ms = Math.round(times.reduce((most, at, i) => Math.max(most, at - (times[i - 1] ?? at)), 0));
       gapMs = Math.max(gapMs, ms);
       if (ms > GAP_LIMIT_MS)
-        keep(violations, `the site settled nothing for ${ms} ms of a cut`, { at: cut.completeAt, site });
+        keep(violations, `the site settled nothing for ${ms} ms of a cut`, { endedAt: cut.completeAt, site });
     }
     if (judgedSites === sites.length && !situation.readersOf(first).includes(other)) cuts += 1;
   }
@@ -306,7 +319,7 @@ function wrongRejections({ genesis, ids }: Payments): readonly Violation[] {
 
 /** The proven partitions that are long enough to judge, and have no other fault near them. */
 function lonePartitions({ faults: { all }, ledgerFaults }: Payments): readonly FaultWindow[] {
-  const spans = [...all, ...ledgerFaults.map(({ from, at }) => ({ begunAt: from, liftedAt: at }))];
+  const spans = [...all, ...ledgerFaults.map(({ value, time }) => ({ begunAt: value.from, liftedAt: time }))];
   return all.filter(
     (cut) =>
       cut.spec.kind === 'partition' &&
@@ -333,6 +346,10 @@ function summaryOf(payment: Payment): string {
   return `${contentOf(payment)} ${payment.outcome}${payment.entry === undefined ? '' : ` #${payment.entry}`}`;
 }
 
-function keep(violations: Violation[], what: string, { at, site }: { at: number; site: string }): void {
+function keep(
+  violations: Violation[],
+  what: string,
+  { endedAt: at, site }: Pick<Payment, 'endedAt' | 'site'>,
+): void {
   if (violations.length < VIOLATIONS_KEPT) violations.push({ what, at, node: `ledger-${site}` });
 }

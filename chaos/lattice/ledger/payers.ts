@@ -3,7 +3,6 @@
  * same money at all sites at once. Ids are repeated at any site, also with other content, and until they have an
  * outcome.
  */
-import { homeOf, type Payment } from './ledger-lines.ts';
 import { jsonOrText } from '../../core/util/json.ts';
 import { poll } from '../../core/util/poll.ts';
 import { oneOf, shuffled } from '../../core/util/seeded.ts';
@@ -13,6 +12,9 @@ import type { Stage } from '../stage.ts';
 import { Loops } from '../workloads/workload.ts';
 import { Ledger, TWO_SITES } from './sites.ts';
 import type { LedgerProcess, Report, Transfer } from './sites.ts';
+import { LAB } from '../../core/history/events.ts';
+import { LEDGER, PAY, homeOf, completionOf } from './ops.ts';
+import type { Payment } from './ops.ts';
 
 const RICH = ['rich1', 'rich2', 'rich3'];
 const POOR = ['poor1', 'poor2', 'poor3'];
@@ -58,9 +60,9 @@ export class Payers {
       issued: ISSUED,
       program,
       signal,
-      died: (death) => history.add({ type: 'died', ...death }),
+      died: ({ node, ...death }) => history.add(LAB.died.op(death, node)),
     });
-    history.add({ type: 'genesis', issued: Object.entries(ISSUED), witnesses: Object.entries(TWO_SITES) });
+    history.add(LEDGER.genesis.op({ issued: Object.entries(ISSUED), witnesses: Object.entries(TWO_SITES) }));
     const payers = new Payers(stage, ledger);
     payers.#begin();
     return payers;
@@ -85,7 +87,7 @@ export class Payers {
       time,
       signal,
     });
-    history.add({ type: 'ledger-fault', from, site, kind });
+    history.add(LEDGER.fault.op({ from, site, kind }));
   }
 
   /** Waits until the sites agree that all of them work, and all that was sent before the heal has an outcome. */
@@ -229,12 +231,12 @@ export class Payers {
   ): Promise<void> {
     const { history } = this.#stage;
     const { site } = at;
-    const sentAt = history.now();
+    const call = history.invoke({ f: PAY.f, value: { site, ...transfer, purpose }, node: `ledger-${site}` });
     const { outcome, receipt } = await at.pay(transfer, waitMs);
     const entry = receipt && Number(Reflect.get(Object(jsonOrText(receipt.payload)), 'sequence'));
-    history.add({ type: 'payment', sentAt, site, ...transfer, outcome, entry, purpose });
-    if (outcome !== 'pending' && outcome !== 'unknown') this.#pending.delete(transfer);
-    else if (!this.#pending.has(transfer)) this.#pending.set(transfer, { site, since: sentAt });
+    call.complete(completionOf(outcome), { outcome, entry });
+    if (completionOf(outcome) !== 'info') this.#pending.delete(transfer);
+    else if (!this.#pending.has(transfer)) this.#pending.set(transfer, { site, since: call.invokedAt });
   }
 
   async #report(at: LedgerProcess, isFinal?: true): Promise<Report | null> {
@@ -245,7 +247,7 @@ export class Payers {
     const accounts = report.accounts.map(
       ({ name, balance, shares }) => [name, balance, Math.min(...Object.values(shares))] as const,
     );
-    this.#stage.history.add({ type: 'balances', site, status: report.status, accounts, isFinal });
+    this.#stage.history.add(LEDGER.balances.op({ site, status: report.status, accounts, isFinal }));
     return report;
   }
 

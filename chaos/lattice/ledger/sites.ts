@@ -14,9 +14,9 @@ import { TcpProxy } from '../../backends/processes/proxy.ts';
 import { makeScratchDirectory, removeLabDirectory } from '../../backends/processes/run-file.ts';
 import { endOfLog, NodeStartError } from '../../core/cluster.ts';
 import type { ClusterNode, Death } from '../../core/cluster.ts';
-import type { Payment } from './ledger-lines.ts';
 import { poll } from '../../core/util/poll.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
+import type { Payment } from './ops.ts';
 
 export interface LedgerOptions {
   readonly cluster: {

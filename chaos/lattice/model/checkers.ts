@@ -12,7 +12,7 @@ export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Pr
   needsRealNodes: name === 'watch' || name === 'bad-input',
   begin: (_nodes, share) => {
     const model = share(StoreModel);
-    return { take: () => {}, verdict: () => findingOf(name, model) };
+    return { add: () => {}, verdict: () => findingOf(name, model) };
   },
 }));
 

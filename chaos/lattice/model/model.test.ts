@@ -3,10 +3,12 @@ import type { End } from '../../../test/support/lab/story.ts';
 import { CheckerSet } from '../../core/checker.ts';
 import { isolate, oneWay } from '../../core/grudges.ts';
 import { MODEL_CHECKERS } from './checkers.ts';
+import { LAB } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
 
-const UNKNOWN: End = { type: 'info', reason: 'no answer' };
-const RETRIED: End = { type: 'ok', f: 'write', acks: 1, retried: true };
-const refusal = (status: number): End => ({ type: 'fail', reason: 'refused', status });
+const UNKNOWN: End = { type: 'info', error: 'no answer' };
+const RETRIED: End = { type: 'ok', acks: 1, retried: true };
+const refusal = (status: number): End => ({ type: 'fail', error: 'refused', status });
 const END = 60_000;
 
 type Tell = (story: Story) => void;
@@ -61,15 +63,12 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   [
     'write-acks',
     'w=all does not wait for a member that was just stopped',
-    (s) => (
-      stopped(s, 40_000),
-      s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 })
-    ),
+    (s) => (stopped(s, 40_000), s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })),
   ],
   [
     'write-acks',
     'the answer counts too few members',
-    (s) => s.write('a', 100, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 }),
+    (s) => s.write('a', 100, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 }),
   ],
   [
     'write-acks',
@@ -116,7 +115,7 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
         'a',
         3_000,
         { f: 'read', key: 'k' },
-        { type: 'ok', f: 'read', found: { values: ['3', '2'], conflict: false } },
+        { type: 'ok', found: { values: ['3', '2'], conflict: false } },
       )
     ),
   ],
@@ -131,7 +130,7 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
     (s) => {
       const records = ['3', '2'].map((value) => ({ id: value, value }));
       const listed = [{ values: ['2', '3'], conflict: true, version: '' }];
-      s.lines.push({ type: 'entries', at: END, node: 'a', entries: [{ key: 'k', records, listed }] });
+      s.lines.push({ ...OBSERVED.entries.op([{ key: 'k', records, listed }], 'a'), time: END });
     },
   ],
   [
@@ -139,7 +138,7 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
     'bad input crashes the node',
     (s) => {
       s.write('a', 100, 'k', 2, { invalid: 'w=0' }, UNKNOWN);
-      s.lines.push({ type: 'died', at: 200, node: 'a', exitCode: 1, said: '' });
+      s.lines.push({ ...LAB.died.op({ exitCode: 1, said: '' }, 'a'), time: 200 });
     },
   ],
   ['no-invented-values', 'a key that nobody wrote', (s) => s.finish(END, { k: ['1'], x: ['2'] })],
@@ -294,10 +293,7 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
   ],
   [
     'w=all does not wait for a member that was stopped 30 s ago',
-    (s) => (
-      stopped(s, 40_000),
-      s.write('a', 32_000, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 })
-    ),
+    (s) => (stopped(s, 40_000), s.write('a', 32_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })),
   ],
   [
     'a value expires on time',
@@ -314,7 +310,7 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
     'a member lacks a write with w=all from its long absence',
     (s) => (
       stopped(s, 40_000),
-      s.write('a', 35_000, 'x', 2, { w: 'all' }, { type: 'ok', f: 'write', acks: 2 }),
+      s.write('a', 35_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 }),
       s.read('b', 40_100, 'x', [])
     ),
   ],
@@ -363,7 +359,7 @@ function resultsOf(tell: Tell) {
   story.write('a', 0, 'k', 1);
   tell(story);
   const checking = new CheckerSet(MODEL_CHECKERS, NODES);
-  for (const line of story.inOrder()) checking.take(line);
+  for (const op of story.inOrder()) checking.add(op);
   return checking.verdicts();
 }
 
@@ -386,7 +382,7 @@ function race(story: Story, grudges?: ReturnType<typeof isolate>): void {
   story.write('b', 1_600, 'k', 3);
 }
 
-function batch(story: Story, end: End = { type: 'ok', f: 'batch' }): void {
+function batch(story: Story, end: End = { type: 'ok' }): void {
   story.call(
     'a',
     100,
@@ -405,18 +401,13 @@ function list(story: Story, at: number, keys: readonly string[], shown: Record<s
   const listed = Object.entries(shown).map(
     ([key, value]) => [key, { values: [value], conflict: false }] as const,
   );
-  story.call('a', at, { f: 'list', keys }, { type: 'ok', f: 'list', listed });
+  story.call('a', at, { f: 'list', keys }, { type: 'ok', listed });
 }
 
 function watch(story: Story, events: readonly (readonly [string, string])[]): void {
   story.write('a', 100, 'x', 2);
   story.write('a', 200, 'x', 3);
-  story.call(
-    'a',
-    300,
-    { f: 'watch', keys: ['k', 'x'], openedAt: 50 },
-    { type: 'ok', f: 'watch', events, liveAt: 60 },
-  );
+  story.call('a', 300, { f: 'watch', keys: ['k', 'x'], openedAt: 50 }, { type: 'ok', events, liveAt: 60 });
 }
 
 function stopped(story: Story, until: number): void {

@@ -7,14 +7,21 @@ import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import type { Violation } from '../../core/checker.ts';
 import { FaultWindows } from '../checkers/windows.ts';
-import type { FinalEntry, Found, HistoryLine, LineOf } from '../../core/history/line.ts';
-import { isEnd, Writes } from '../checkers/operations.ts';
-import type { End, Write } from '../checkers/operations.ts';
+import { writesOf } from '../checkers/operations.ts';
+import type { Write } from '../checkers/operations.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../keys.ts';
 import { Faults } from './faults.ts';
 import { CLOCK_AFTERMATH_MS, hasTtl, isOneRecord, KeyModel } from './key.ts';
 import type { Anomaly, Read } from './key.ts';
 import type { Property, Trial } from './properties.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { Calls } from '../../core/history/call.ts';
+import type { Call, CallOf } from '../../core/history/call.ts';
+import { LAB } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
+import type { FinalEntry } from '../observations.ts';
+import { STORE } from '../workloads/calls.ts';
+import type { Found } from '../workloads/calls.ts';
 
 /** Each member has had its turn to end a value by then (ADR 59). */
 const EXPIRY_LIMIT_MS = 10_000;
@@ -22,8 +29,7 @@ const EXPIRY_LIMIT_MS = 10_000;
 const DEATH_TOLD_MS = 5_000;
 const VIOLATIONS_MAX = 1_000;
 
-type Invoke = LineOf<'invoke'>;
-type Place = Pick<Violation, 'at' | 'node'>;
+type Place = { readonly at: number; readonly node: string };
 
 export class StoreModel {
   readonly violations = new Map<Property, Violation[]>();
@@ -34,12 +40,11 @@ export class StoreModel {
   readonly unread: Set<string>;
   readonly #nodes: readonly string[];
   readonly #windows = new FaultWindows();
-  readonly #writes = new Writes();
-  readonly #open = new Map<number, Invoke>();
+  readonly #calls = new Calls();
   readonly #keys = new Map<string, KeyModel>();
   /** in the order of their ends */
   readonly #reads: Read[] = [];
-  readonly #deaths: LineOf<'died'>[] = [];
+  readonly #deaths: OpOf<typeof LAB.died>[] = [];
   /** batches of puts */
   readonly #batches: (readonly Write[])[] = [];
   /** checks of whole answers, for when all faults are known */
@@ -53,19 +58,20 @@ export class StoreModel {
     this.unread = new Set(nodes);
   }
 
-  take(line: HistoryLine): void {
-    this.#windows.take(line);
-    this.#wrote(this.#writes.take(line));
-    if (line.type === 'invoke') this.#open.set(line.op, line);
-    if (line.type === 'died') this.#deaths.push(line);
-    if (isEnd(line)) this.#ended(line);
-    if (line.type === 'seen') {
-      const model = this.#keys.get(line.key);
+  add(op: Op): void {
+    this.#windows.add(op);
+    const call = this.#calls.add(op);
+    this.#wrote(writesOf(call));
+    if (call !== null) this.#ended(call);
+    if (LAB.died.is(op)) this.#deaths.push(op);
+    if (OBSERVED.seen.is(op)) {
+      const model = this.#keys.get(op.value);
       for (const write of model?.writes ?? [])
-        model?.saw(write, { ...line, invokedAt: line.at, endedAt: line.at });
+        model?.saw(write, { node: op.node, invokedAt: op.time, endedAt: op.time });
     }
-    if (line.type === 'entries') for (const entry of line.entries) this.#takeFinal(entry, line);
-    if (line.type === 'final') this.#judgeFinal(line, this.judge());
+    if (OBSERVED.entries.is(op))
+      for (const entry of op.value) this.#addFinal(entry, { node: op.node, at: op.time });
+    if (OBSERVED.final.is(op)) this.#judgeFinal(op, this.judge());
   }
 
   /** Judges all that clients have done. Only the first call does anything. */
@@ -73,7 +79,7 @@ export class StoreModel {
     if (this.#faults !== null) return this.#faults;
     const faults = new Faults(this.#nodes, this.#windows.all);
     this.#faults = faults;
-    this.#wrote(this.#writes.unended());
+    this.#wrote(this.#calls.close().flatMap(writesOf));
     for (const read of this.#reads.splice(0)) {
       const model = this.#modelOf(read.key);
       this.#report(read, model.read(read, faults), faults);
@@ -91,40 +97,46 @@ export class StoreModel {
     if (writes.length > 1 && writes.every(({ value }) => value !== null)) this.#batches.push(writes);
   }
 
-  #ended(end: End): void {
-    const invoke = this.#open.get(end.op);
-    this.#open.delete(end.op);
-    if (invoke === undefined) return;
-    const moment = { node: end.node, invokedAt: invoke.at, endedAt: end.at };
+  #ended(call: Call): void {
+    const { node, invokedAt, endedAt } = call;
+    const place = { node, at: endedAt };
     const read = (via: Read['via'], key: string, { values, conflict }: Found): void => {
-      this.#reads.push({ ...moment, key, via, values: values.filter((value) => value !== null) });
+      this.#reads.push({
+        node,
+        invokedAt,
+        endedAt,
+        key,
+        via,
+        values: values.filter((value) => value !== null),
+      });
       if (conflict !== values.length > 1)
         this.#object(
           'conflicts-surfaced',
-          `the field conflict of ${key} on ${end.node} does not match its siblings`,
-          end,
+          `the field conflict of ${key} on ${node} does not match its siblings`,
+          place,
         );
     };
-    if (invoke.f === 'watch') this.#later.push((faults) => this.#judgeWatch(invoke, end, faults));
-    if (end.type !== 'ok') return;
-    if ((invoke.f === 'read' || invoke.f === 'prove') && 'found' in end) read('get', invoke.key, end.found);
-    if (invoke.f === 'list' && end.f === 'list') {
-      const listed = new Map(end.listed);
-      for (const key of invoke.keys) read('list', key, listed.get(key) ?? { values: [], conflict: false });
+    if (STORE.watch.is(call)) this.#later.push((faults) => this.#judgeWatch(call, faults));
+    if ((STORE.read.is(call) || STORE.prove.is(call)) && call.outcome === 'ok')
+      read('get', call.input.key, call.output.found);
+    if (STORE.list.is(call) && call.outcome === 'ok') {
+      const [{ keys }, { listed }] = [call.input, call.output];
+      const shown = new Map(listed);
+      for (const key of keys) read('list', key, shown.get(key) ?? { values: [], conflict: false });
       this.#judgeListing(
-        invoke.keys,
-        end.listed.map(([key]) => key),
-        end,
+        keys,
+        listed.map(([key]) => key),
+        place,
       );
     }
-    if (invoke.f === 'watch' && end.f === 'watch') {
-      const last = new Map(end.events);
-      for (const key of new Set([...invoke.keys, ...last.keys()]))
+    if (STORE.watch.is(call) && call.outcome === 'ok') {
+      const last = new Map(call.output.events);
+      for (const key of new Set([...call.input.keys, ...last.keys()]))
         read('watch', key, { values: [last.get(key) ?? null], conflict: false });
     }
   }
 
-  #judgeListing(range: readonly string[], listed: readonly string[], { node, at }: End): void {
+  #judgeListing(range: readonly string[], listed: readonly string[], { node, at }: Place): void {
     if (listed.length > PAGE_SIZE) this.#tried('pages');
     if (listed.join('\n') !== range.filter((key) => listed.includes(key)).join('\n'))
       this.#object(
@@ -150,30 +162,35 @@ export class StoreModel {
     if (missing !== undefined)
       this.#object(
         'batches',
-        `${place.node ?? ''} has ${there.key}, but not ${missing.key} of the same batch`,
+        `${place.node} has ${there.key}, but not ${missing.key} of the same batch`,
         place,
       );
   }
 
   /** A write that was answered before the next one was sent is an event of its own. */
-  #judgeWatch({ keys, openedAt }: Extract<Invoke, { f: 'watch' }>, end: End, faults: Faults): void {
-    const { node, at } = end;
+  #judgeWatch(call: CallOf<typeof STORE.watch>, faults: Faults): void {
+    const [{ node, endedAt: at }, { keys, openedAt }] = [call, call.input];
     if (faults.isDisturbed(node, openedAt, at)) return;
-    if (end.type !== 'ok' || end.f !== 'watch')
-      return this.#object('watch', `a watch on ${node} never had the write of ${keys.at(-1) ?? ''}`, end);
+    if (call.outcome !== 'ok')
+      return this.#object('watch', `a watch on ${node} never had the write of ${keys.at(-1) ?? ''}`, {
+        node,
+        at,
+      });
     for (const key of keys) {
       const writes = this.#modelOf(key).writes.filter(({ outcome }) => outcome !== 'fail');
       if (
-        !writes.every((write) => isOneRecord(write) && write.node === node && write.invokedAt >= end.liveAt)
+        !writes.every(
+          (write) => isOneRecord(write) && write.node === node && write.invokedAt >= call.output.liveAt,
+        )
       )
         continue;
       const text = (values: readonly (string | null)[]): string =>
         values.map((value) => value ?? 'delete').join(', ');
       const wanted = text(writes.map(({ value }) => value));
-      const found = text(end.events.filter(([changed]) => changed === key).map(([, value]) => value));
+      const found = text(call.output.events.filter(([changed]) => changed === key).map(([, value]) => value));
       if (writes.length > 0) this.#tried('event');
       if (found !== wanted)
-        this.#object('watch', `a watch on ${node} had [${found}] for ${key}, not [${wanted}]`, end);
+        this.#object('watch', `a watch on ${node} had [${found}] for ${key}, not [${wanted}]`, { node, at });
     }
   }
 
@@ -202,7 +219,7 @@ export class StoreModel {
 
     if (invalid !== undefined) {
       const hasCrashed = this.#deaths.some(
-        (one) => one.node === node && one.at > invokedAt && one.at < invokedAt + DEATH_TOLD_MS,
+        (one) => one.node === node && one.time > invokedAt && one.time < invokedAt + DEATH_TOLD_MS,
       );
       if (outcome === 'fail') this.#tried('bad-input');
       else if (status === 0 && hasCrashed) this.#object('bad-input', `${node} crashed on: ${invalid}`, place);
@@ -250,7 +267,7 @@ export class StoreModel {
       );
   }
 
-  #takeFinal({ key, records, listed }: FinalEntry, place: LineOf<'entries'>): void {
+  #addFinal({ key, records, listed }: FinalEntry, place: Place): void {
     if (isReserved(key) || key.startsWith(TRIAL_KEYS) || key.startsWith(LEDGER_PREFIX)) return;
     this.judge();
     const isDeleted = records.some(({ value, expiry }) => value === null && expiry !== true);
@@ -274,7 +291,7 @@ export class StoreModel {
     );
   }
 
-  #judgeFinal({ node, at }: LineOf<'final'>, faults: Faults): void {
+  #judgeFinal({ node, time: at }: OpOf<typeof OBSERVED.final>, faults: Faults): void {
     const isFirst = this.unread.size === this.#nodes.length;
     for (const [key, model] of this.#keys) {
       const values = this.#final.get(key) ?? [];

@@ -1,8 +1,9 @@
 /** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
-import type { LineOf } from '../../core/history/line.ts';
 import { jsonOrText } from '../../core/util/json.ts';
+import type { Probe } from '../observations.ts';
 import type { Play } from '../steps.ts';
 import type { Member } from '../workloads/member.ts';
+import { OBSERVED } from '../observations.ts';
 
 /** What goes on around a fault, on one node. The function itself runs before the injection. */
 export type FaultProbe = (play: Play, member: Member) => Promise<ProbeSteps>;
@@ -21,14 +22,12 @@ export interface Answer {
   readonly body: unknown;
 }
 
-type Probe = LineOf<'probe'>;
-
 const ANSWER_LIMIT_MS = 10_000;
 
 /** @returns a function that records the probes of one checker on this node */
 export function recorder({ history }: Play, { node }: Member, check: Probe['check']) {
   return (probe: Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>): void =>
-    void history.add({ type: 'probe', check, node: node.name, ...probe });
+    void history.add(OBSERVED.probe.op({ check, ...probe }, node.name));
 }
 
 /** Sends one request, with the API token unless `init` has headers of its own. */

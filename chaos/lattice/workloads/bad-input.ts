@@ -4,6 +4,7 @@ import type { HttpCalls, RawRequest } from '../cluster/client.ts';
 import { Problem } from '../../../node/http/schemas.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';
+import { STORE } from './calls.ts';
 
 const ENTRY = '/api/lattice/entry';
 const BATCH = '/api/lattice/state';
@@ -65,9 +66,12 @@ export async function sendBadInput(run: Session, http: HttpCalls): Promise<void>
     ...(http.hasToken && { 'a wrong token': WRONG_TOKEN }),
   })) {
     await run.reach(run.here);
-    const which = { op: history.nextOp(), node: run.here.node.name };
     const value = recorder.label();
-    history.add({ type: 'invoke', ...which, f: 'write', key, value, invalid });
+    const call = history.invoke({
+      f: STORE.write.f,
+      value: { key, value, invalid },
+      node: run.here.node.name,
+    });
     const { status, type, data } = await http.send(make(key, value)).catch((error: unknown) => {
       if (error instanceof NodeUnreachableError) return { status: 0, type: '', data: error.message };
       throw error;
@@ -75,7 +79,7 @@ export async function sendBadInput(run: Session, http: HttpCalls): Promise<void>
     const problem = type.startsWith('application/problem+json') ? Problem.safeParse(data).data : undefined;
     const isRefused = problem !== undefined && status >= 400 && status < 500;
     const reason = (problem?.detail ?? JSON.stringify(data)).slice(0, 100);
-    history.add({ type: isRefused ? 'fail' : 'info', ...which, reason, status });
+    call.complete(isRefused ? 'fail' : 'info', { status }, reason);
     if (status === 0 || status > 500) throw new Abandoned();
   }
 }

@@ -5,8 +5,7 @@ import { newDirectory } from '../../../test/support/directory.ts';
 import { judge } from '../../../test/support/lab/judge.ts';
 import { NODES } from '../../../test/support/lab/small-schedule.ts';
 import type { Checker } from '../../core/checker.ts';
-import { HistoryLine } from '../../core/history/line.ts';
-import type { LineOf } from '../../core/history/line.ts';
+import { Op } from '../../core/history/op.ts';
 import { run } from '../../core/run/run.ts';
 import { readOwnScenario } from '../scenarios/index.ts';
 import { convergence } from '../checkers/convergence.ts';
@@ -14,8 +13,12 @@ import { honestRoot } from '../checkers/honest-root.ts';
 import { proofs } from '../checkers/proofs.ts';
 import { MODEL_CHECKERS } from '../model/checkers.ts';
 import { LATTICE } from '../target.ts';
+import type { OpOf } from '../../core/history/op.ts';
+import { LAB } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
+import { STORE } from './calls.ts';
 
-let lines: readonly HistoryLine[] = [];
+let lines: readonly Op[] = [];
 
 beforeAll(async () => {
   const file = path.join(newDirectory(), 'cut.yml');
@@ -36,7 +39,7 @@ beforeAll(async () => {
   lines = text
     .trimEnd()
     .split('\n')
-    .map((line) => HistoryLine.parse(JSON.parse(line)));
+    .map((line) => Op.parse(JSON.parse(line)));
 }, 60_000);
 
 describe('the clients', () => {
@@ -51,14 +54,10 @@ describe('the clients', () => {
   });
 
   it('do not pause for the heal', () => {
-    const healedAt = lines.find((line) => line.type === 'mark' && line.mark === 'healed')?.at ?? NaN;
-    const isNear = ({ at }: HistoryLine): boolean => at > healedAt && at < healedAt + 500;
-    expect(
-      lines.some(
-        (line) =>
-          isNear(line) && line.type === 'invoke' && line.f === 'write' && !line.key.startsWith('fact/'),
-      ),
-    ).toBe(true);
+    const healedAt = lines.find((op) => LAB.mark.is(op) && op.value === 'healed')?.time ?? NaN;
+    const isNear = ({ time: at }: Op): boolean => at > healedAt && at < healedAt + 500;
+    const writes = lines.filter((op) => isNear(op) && op.type === 'invoke' && op.f === STORE.write.f);
+    expect(writes.some(({ value }) => !JSON.stringify(value).includes('fact/'))).toBe(true);
   });
 });
 
@@ -70,7 +69,7 @@ describe('the root', () => {
 
   it('must be the same in all answers', () => {
     expect(
-      detailOf(honestRoot, (line) => (line.type === 'final' ? { ...line, told: ['00'] } : line)),
+      detailOf(honestRoot, (op) => (OBSERVED.final.is(op) ? changed(op, { told: ['00'] }) : op)),
     ).toMatch(/root 00,/);
   });
 
@@ -81,7 +80,7 @@ describe('the root', () => {
         withEntries((entries) => entries.map((entry) => ({ ...entry, listed: [] }))),
       ),
     ).toMatch(/^node2 lists/);
-    expect(detailOf(honestRoot, (line) => (line.type === 'final' ? { ...line, counts: [1] } : line))).toMatch(
+    expect(detailOf(honestRoot, (op) => (OBSERVED.final.is(op) ? changed(op, { counts: [1] }) : op))).toMatch(
       /reports 1 keys/,
     );
   });
@@ -96,16 +95,16 @@ describe('convergence', () => {
   });
 
   it('fails if the roots differ, unless they were equal before', () => {
-    const spoil: Spoil = (line) => (line.type === 'final' ? { ...line, root: line.node } : line);
+    const spoil: Spoil = (op) => (OBSERVED.final.is(op) ? changed(op, { root: op.node }) : op);
     expect(detailOf(convergence, spoil)).toBe('pass');
     expect(
-      detailOf(convergence, (line) => (line.type === 'mark' ? { ...line, mark: 'recovered' } : spoil(line))),
+      detailOf(convergence, (op) => (LAB.mark.is(op) ? { ...op, value: 'recovered' } : spoil(op))),
     ).toMatch(/different states/);
   });
 });
 
 describe('a proof', () => {
-  it.each<[string, (line: Extract<LineOf<'ok'>, { f: 'prove' }>) => object, RegExp]>([
+  it.each<[string, (output: { proof: unknown }) => object, RegExp]>([
     [
       'another root',
       ({ proof }) => ({ proof: { ...Object(proof), root: '0'.repeat(64) } }),
@@ -116,19 +115,22 @@ describe('a proof', () => {
     ['another answer', () => ({ found: { values: ['x'], conflict: false } }), /does not prove/],
   ])('fails with %s', (_, change, text) => {
     expect(
-      detailOf(proofs, (line) =>
-        line.type === 'ok' && line.f === 'prove' ? { ...line, ...change(line) } : line,
+      detailOf(proofs, (op) =>
+        op.type === 'ok' && op.f === STORE.prove.f ? changed(op, change(Object(op.value))) : op,
       ),
     ).toMatch(text);
   });
 });
 
-type Spoil = (line: HistoryLine) => HistoryLine;
-type Entries = LineOf<'entries'>['entries'];
+type Spoil = (op: Op) => Op;
+type Entries = OpOf<typeof OBSERVED.entries>['value'];
+
+function changed(op: Op, fields: object): Op {
+  return { ...op, value: { ...Object(op.value), ...fields } };
+}
 
 function withEntries(change: (entries: Entries) => Entries): Spoil {
-  return (line) =>
-    line.type === 'entries' && line.node === 'node2' ? { ...line, entries: change(line.entries) } : line;
+  return (op) => (OBSERVED.entries.is(op) && op.node === 'node2' ? { ...op, value: change(op.value) } : op);
 }
 
 /** The first violation, or the verdict. */

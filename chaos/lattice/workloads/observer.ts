@@ -7,6 +7,7 @@ import type { NodeClient } from '../cluster/client.ts';
 import type { Time } from '../../core/util/time.ts';
 import type { History } from '../../core/history/history.ts';
 import type { Member } from './member.ts';
+import { OBSERVED } from '../observations.ts';
 
 export interface Observation {
   readonly at: number;
@@ -70,26 +71,21 @@ export class Observer {
           : `${said.status.sync_mode} ${said.status.forced_mode} ${said.p2pUp} ${said.httpUp}`;
       if (text !== noted) {
         noted = text;
-        if (typeof said === 'string')
-          this.#history.add({ type: 'unreachable', node: node.name, reason: said });
+        if (typeof said === 'string') this.#history.add(OBSERVED.unreachable.op(said, node.name));
         else {
           const { status, p2pUp, httpUp } = said;
           this.#history.add(
-            {
-              type: 'status',
-              node: node.name,
-              mode: status.sync_mode,
-              forced: status.forced_mode,
-              p2pUp,
-              httpUp,
-            },
+            OBSERVED.status.op(
+              { mode: status.sync_mode, forced: status.forced_mode, p2pUp, httpUp },
+              node.name,
+            ),
             said.at,
           );
         }
       }
       const root = typeof said === 'string' ? '' : said.status.merkle_root.slice(0, ROOT_DIGITS);
       if (root !== notedRoot && typeof said !== 'string')
-        this.#history.add({ type: 'root', node: node.name, root }, said.at);
+        this.#history.add(OBSERVED.root.op(root, node.name), said.at);
       notedRoot = root;
       await next;
     }

@@ -3,10 +3,12 @@ import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
 import type { PutOptions, Range } from '../../../client/index.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { FoundEntry, Store } from '../cluster/client.ts';
-import type { Happening, History } from '../../core/history/history.ts';
-import type { Found } from '../../core/history/line.ts';
+import type { History } from '../../core/history/history.ts';
 import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
 import type { Member } from './member.ts';
+import type { CallType } from '../../core/history/call.ts';
+import { STORE } from './calls.ts';
+import type { Found, Tries } from './calls.ts';
 
 export interface WriteOptions {
   readonly ttlMs?: number;
@@ -34,10 +36,6 @@ export type NotDone = 'fail' | 'info';
 /** The longest wait for the members of `w`. */
 const ACKS_MS = 3_000;
 
-type Part<T extends Happening['type'], H = Extract<Happening, { readonly type: T }>> = H extends unknown
-  ? Omit<H, 'type' | 'op' | 'node'>
-  : never;
-
 /** One of a node's clients. It makes one call at a time. */
 interface Client {
   readonly store: Store;
@@ -64,10 +62,11 @@ export class Recorder {
     const invokedAt = this.#history.now();
     const written = await this.#call(
       member,
-      { f: 'write', key, value: label, ...recorded(options) },
+      STORE.write,
+      { key, value: label, ...recorded(options) },
       async ({ store }) => {
         const { acks, version } = await store.put(key, valueOf(label), sent(options));
-        return [{ f: 'write', acks }, { version }];
+        return [{ acks }, { version }];
       },
     );
     if (typeof written === 'string') return written;
@@ -77,10 +76,11 @@ export class Recorder {
   delete(member: Member, key: string, options: WriteOptions = {}): Promise<true | NotDone> {
     return this.#call(
       member,
-      { f: 'write', key, value: null, ...recorded(options) },
+      STORE.write,
+      { key, value: null, ...recorded(options) },
       async ({ store, failures }) => {
         const written = await store.delete(key, sent(options));
-        if (written !== null) return [{ f: 'write', acks: written.acks }, true];
+        if (written !== null) return [{ acks: written.acks }, true];
         // An earlier try may have deleted it.
         throw new (failures.length > 0 ? UnknownOutcomeError : LatticeError)('The key has no value.', 404);
       },
@@ -96,73 +96,73 @@ export class Recorder {
       ...keys.map((key) => [key, this.label()] as const),
       ...deleted.map((key) => [key, null] as const),
     ];
-    return this.#call(member, { f: 'batch', entries, ...options }, async ({ store }) => {
+    return this.#call(member, STORE.batch, { entries, ...options }, async ({ store }) => {
       const { acks } = await store.batch(
         entries.map(([key, label]) =>
           label === null ? { key, delete: true } : { key, value: valueOf(label) },
         ),
         sent(options),
       );
-      return [{ f: 'batch', acks }, true];
+      return [{ acks }, true];
     });
   }
 
   /** @param keys all that were written under the prefix */
   deletePrefix(member: Member, prefix: string, keys: readonly string[]): Promise<true | NotDone> {
     const entries = keys.map((key) => [key, null] as const);
-    return this.#call(member, { f: 'batch', entries, prefix }, async ({ store }) => {
+    return this.#call(member, STORE.batch, { entries, prefix }, async ({ store }) => {
       await store.deletePrefix(prefix);
-      return [{ f: 'batch' }, true];
+      return [{}, true];
     });
   }
 
   get(member: Member, key: string): Promise<Found | NotDone> {
-    return this.#call(member, { f: 'read', key }, async ({ store }) => {
+    return this.#call(member, STORE.read, { key }, async ({ store }) => {
       const found = foundOf(await store.get(key));
-      return [{ f: 'read', found }, found];
+      return [{ found }, found];
     });
   }
 
   /** @param keys all that were written in the range, in the order in which it lists them */
   list(member: Member, range: Range, keys: readonly string[]): Promise<true | NotDone> {
-    return this.#call(member, { f: 'list', keys }, async ({ store }) => {
+    return this.#call(member, STORE.list, { keys }, async ({ store }) => {
       const listed: [string, Found][] = [];
       // One entry too many shows the fault, and a listing that never ends must not hang the lab.
       for await (const entry of store.list(range))
         if (listed.push([entry.key, foundOf(entry)]) > keys.length) break;
-      return [{ f: 'list', listed }, true];
+      return [{ listed }, true];
     });
   }
 
   prove(member: Member, key: string): Promise<true | NotDone> {
-    return this.#call(member, { f: 'prove', key }, async () => {
+    return this.#call(member, STORE.prove, { key }, async () => {
       const { entry, proof } = await member.client.prove(key);
       const { peer_id: signer } = await member.client.status();
-      return [{ f: 'prove', found: foundOf(entry), proof, signer }, true];
+      return [{ found: foundOf(entry), proof, signer }, true];
     });
   }
 
   /** @param act returns what the history gets, and what the caller gets */
-  async #call<T>(
+  async #call<Input, Output, T>(
     member: Member,
-    invoke: Part<'invoke'>,
-    act: (client: Client) => Promise<readonly [Part<'ok'>, T]>,
+    { f }: CallType<Input, Output, unknown>,
+    value: NoInfer<Input>,
+    act: (client: Client) => Promise<readonly [NoInfer<Output>, T]>,
   ): Promise<T | NotDone> {
     const idle = this.#idle.get(member) ?? [];
     this.#idle.set(member, idle);
     const client = idle.pop() ?? this.#connect(member);
-    const which = { op: this.#history.nextOp(), node: member.node.name };
-    this.#history.add({ type: 'invoke', ...which, ...invoke });
+    const call = this.#history.invoke({ f, value, node: member.node.name });
     try {
       const [ok, result] = await act(client);
-      this.#history.add({ type: 'ok', ...which, ...ok, ...triesOf(client) });
+      call.complete('ok', { ...ok, ...triesOf(client) });
       return result;
     } catch (error) {
       if (!(error instanceof LatticeError || error instanceof NodeUnreachableError)) throw error;
       const { status, problem } = error instanceof LatticeError ? error : { status: 0, problem: {} };
       const type =
         error instanceof UnknownOutcomeError || Reflect.get(problem, 'accepted') === true ? 'info' : 'fail';
-      this.#history.add({ type, ...which, reason: error.message.slice(0, 300), status, ...triesOf(client) });
+      call.complete(type, { status, ...triesOf(client) }, error.message.slice(0, 300));
       return type;
     } finally {
       client.failures.length = 0;
@@ -196,7 +196,7 @@ function sent({ over, ...plain }: WriteOptions): PutOptions {
   return { ...plain, ...condition, ...(plain.w !== undefined && { timeoutMs: ACKS_MS }) };
 }
 
-function triesOf({ failures }: Client): { retried?: true; refused?: readonly [number, number] } {
+function triesOf({ failures }: Client): Tries {
   if (failures.length === 0) return {};
   const times = failures.filter(({ status }) => status > 0).map(({ at }) => at);
   return { retried: true, ...(times.length > 1 && { refused: [Math.min(...times), Math.max(...times)] }) };

@@ -13,6 +13,8 @@ import { Loops } from './workload.ts';
 import type { Member } from './member.ts';
 import type { WriteOptions } from './recorder.ts';
 import type { WorkloadModules } from './workload.ts';
+import { FAULT } from '../../core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
 
 export interface UniqueFactsOptions {
   /** between two writes to one node; a message costs each node 2–4 ms of CPU, which adds up on a small machine */
@@ -59,9 +61,9 @@ export class UniqueFacts {
     this.#options = options;
     this.#loops = new Loops(modules.time);
     for (const { node } of modules.members) this.#factsByWriter.set(node.name, []);
-    modules.history.listen((line) => {
-      if (line.type === 'fault' && line.phase === 'begun' && kindOf(line.spec).destroysState === true)
-        for (const node of line.nodes) this.#destroyedAt.set(node, modules.history.now());
+    modules.history.listen((op) => {
+      if (FAULT.is(op) && op.value.phase === 'begun' && kindOf(op.value.spec).destroysState === true)
+        for (const node of op.value.nodes) this.#destroyedAt.set(node, modules.history.now());
     });
   }
 
@@ -132,7 +134,7 @@ export class UniqueFacts {
     while (this.#isWatching) {
       const readable = node.state === 'running' ? await readableOf(client, facts.slice(next)) : [];
       for (const { seenAt, key } of readable)
-        seenAt.set(node.name, this.#modules.history.add({ type: 'seen', node: node.name, key }));
+        seenAt.set(node.name, this.#modules.history.add(OBSERVED.seen.op(key, node.name)));
       next += readable.length;
       if (readable.length > 0) continue;
       if (node.state === 'running' && this.#mayBeLost(facts[next])) next += 1;

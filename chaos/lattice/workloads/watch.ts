@@ -9,6 +9,7 @@ import { poll } from '../../core/util/poll.ts';
 import { labelOf } from '../keys.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';
+import { STORE } from './calls.ts';
 
 const WAIT = { everyMs: 20, budgetMs: 10_000 };
 /** Far more than a script causes. */
@@ -26,7 +27,7 @@ export async function watchWhile(
   /** since the last snapshot began */
   let events: [key: string, label: string | null][] = [];
   let liveAt = Infinity;
-  const take = (change: Change): void => {
+  const add = (change: Change): void => {
     if (change.type === 'snapshot') [events, liveAt] = [[], Infinity];
     if (change.type === 'live') liveAt = history.now();
     if ('key' in change && events.length < EVENTS_MAX)
@@ -38,7 +39,7 @@ export async function watchWhile(
   const end = new AbortController();
   const following = (async () => {
     try {
-      for await (const change of http.watch(run.prefix, end.signal)) take(change);
+      for await (const change of http.watch(run.prefix, end.signal)) add(change);
     } catch (error) {
       // The marker will be missing.
       if (!(error instanceof LatticeError)) throw error;
@@ -51,10 +52,10 @@ export async function watchWhile(
     const { invokedAt } = await run.put(run.here, marker);
     const isComplete = await until(() => liveAt < Infinity && events.some(([key]) => key === marker));
     if (!isComplete && run.signal.aborted) throw new Abandoned();
-    const which = { op: history.nextOp(), node: run.here.node.name };
-    history.add({ type: 'invoke', ...which, f: 'watch', keys: [...keys, marker], openedAt }, invokedAt);
-    if (isComplete) history.add({ type: 'ok', ...which, f: 'watch', events: [...events], liveAt });
-    else history.add({ type: 'fail', ...which, reason: `no event for ${marker}` });
+    const value = { keys: [...keys, marker], openedAt };
+    const call = history.invoke({ f: STORE.watch.f, value, node: run.here.node.name }, invokedAt);
+    if (isComplete) call.complete('ok', { events: [...events], liveAt });
+    else call.complete('fail', null, `no event for ${marker}`);
   } finally {
     end.abort();
     await following;

@@ -4,16 +4,16 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { both } from './bilingual.ts';
 
-export function renderEnvironment({ environment, cleanUp, writes }: Results): Markup {
+export function renderEnvironment({ environment, cleanUp, calls }: Results): Markup {
   return html`<section>
     <h2>${both('Environment', 'Ambiente')}</h2>
     <dl class="facts">
       ${environmentFacts(environment)}
       ${fact(
-        both('writes', 'escritas'),
+        both('calls of clients', 'chamadas de clientes'),
         both(
-          `${writes.ok} acknowledged, ${writes.fail} refused, ${writes.info} with unknown outcome`,
-          `${writes.ok} confirmadas, ${writes.fail} recusadas, ${writes.info} de resultado desconhecido`,
+          `${calls.ok} succeeded, ${calls.fail} failed, ${calls.info} with unknown outcome`,
+          `${calls.ok} bem-sucedidas, ${calls.fail} malsucedidas, ${calls.info} de resultado desconhecido`,
         ),
       )}
       ${fact(
@@ -35,7 +35,7 @@ export function environmentFacts(where: Environment): Markup {
     where.commit === null
       ? both('no git checkout', 'sem repositório git')
       : html`<code>${where.commit}</code>
-          ${where.dirty ? html`(${both('with uncommitted changes', 'com alterações não confirmadas')})` : null}`;
+          ${where.dirty ? html`(${both('with uncommitted changes', 'com alterações não bem-sucedidas')})` : null}`;
   return html`${fact(both('source', 'código-fonte'), source)}
   ${fact(both('machine', 'máquina'), machineOf(where))} ${fact(html`kernel`, where.kernel)}
   ${fact(html`Node.js`, where.node)}

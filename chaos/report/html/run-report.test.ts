@@ -31,9 +31,9 @@ describe('report.html', () => {
       [1, 'ok'],
       [2, 'info'],
     ] as const) {
-      const about = { op, node: 'db', at: 100 * op };
-      drawn.take({ type: 'invoke', f: 'adapter.add', key: 'k', value: 'k', ...about });
-      drawn.take(type === 'ok' ? { type, f: 'adapter.add', ...about } : { type, reason: '', ...about });
+      const about = { process: op, f: 'adapter.add', node: 'db', time: 100 * op };
+      drawn.add({ ...about, type: 'invoke', value: { key: 'k', value: 'k' } });
+      drawn.add({ ...about, type, value: type === 'ok' ? {} : null });
     }
     const exceptions = [{ checker: 'availability', reason: 'no node runs' }];
     const text = renderReport({

@@ -84,7 +84,7 @@ function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup 
     figure(both('readable everywhere, p99', 'legível em todos, p99'), timeOf(0.99)),
   ];
   return html`<dl class="figures">
-    ${figure(both('writes acknowledged', 'escritas confirmadas'), String(results.writes.ok))}
+    ${figure(both('calls that succeeded', 'chamadas bem-sucedidas'), String(results.calls.ok))}
     ${figure(both('writes lost', 'escritas perdidas'), lostOf(results))}
     ${isOfTarget(results) ? null : spread}
     ${figure(both('claims that held', 'afirmações confirmadas'), share(claims))}

@@ -1,9 +1,11 @@
-/** The lines that the clients of a target file write into a history, through its adapter or its steady probe. */
+/** The operations that the clients of a target file write into a history, through its adapter or its steady probe. */
 import { z } from 'zod';
+import { callType } from '../../core/history/call.ts';
+import { nodeEventType } from '../../core/history/op.ts';
+import type { Call } from '../../core/history/call.ts';
 
 const text = z.string().max(1_000);
 const keys = z.array(text).readonly();
-const about = { at: z.number(), node: z.string().max(100) };
 
 /** Every transfer of the bank takes from this account. */
 export const COMMON_ACCOUNT = 'bank';
@@ -15,40 +17,19 @@ export const MISMATCH = 'mismatch';
  * one unit from the common account to `key`. `probe` asks a target without an adapter.
  */
 const KINDS = ['read', 'write', 'cas', 'add', 'insert', 'update', 'transfer', 'balances', 'probe'] as const;
-const PREFIX = 'adapter.';
-const operation = {
-  ...about,
-  op: z.int().min(1),
-  f: z.enum(KINDS.map((kind) => `${PREFIX}${kind}` as const)),
-};
 
-export const AdapterInvoke = z
-  .strictObject({
-    type: z.literal('invoke'),
-    ...operation,
-    key: text,
-    value: text.nullable(),
-    /** what a swap expects */
-    from: text.optional(),
-  })
-  .readonly();
-type AdapterInvoke = z.infer<typeof AdapterInvoke>;
-
-export const AdapterOk = z
-  .strictObject({
-    type: z.literal('ok'),
-    ...operation,
-    /** as read; null: the key had none. Of a probe over HTTP: the class of its status, like `2xx` */
-    value: text.nullable().optional(),
-    /** by account */
-    balances: z.record(text, z.number()).optional(),
-  })
-  .readonly();
+/** `value`: what it writes. `from`: what a swap expects */
+const input = z.strictObject({ key: text, value: text.nullable(), from: text.optional() });
+const output = z.strictObject({
+  /** as read; null: the key had none. Of a probe over HTTP: the class of its status, like `2xx` */
+  value: text.nullable().optional(),
+  /** by account */
+  balances: z.record(text, z.number()).optional(),
+});
+const CALLS = KINDS.map((kind) => [kind, callType(`adapter.${kind}`, { input, output })] as const);
 
 /** What a node showed in the end. A new key is in neither list if the node gave no answer for it. */
-export const Readback = z.strictObject({
-  type: z.literal('readback'),
-  ...about,
+const Shown = z.strictObject({
   shown: keys,
   /** without the value that was written */
   missing: keys,
@@ -57,9 +38,10 @@ export const Readback = z.strictObject({
   /** the keys that are overwritten; null: it gave no answer for one of them */
   registers: z.record(text, text.nullable()).nullable(),
 });
-export type Readback = z.infer<typeof Readback>;
+export const READBACK = nodeEventType('adapter', 'readback', Shown);
+export type Readback = z.infer<typeof Shown> & { readonly node: string; readonly at: number };
 
-/** An invocation together with its end. */
+/** A call of an adapter, with its two values in one. */
 export interface Operation {
   readonly f: (typeof KINDS)[number];
   readonly node: string;
@@ -77,14 +59,16 @@ export interface Operation {
   readonly reason?: string | undefined;
 }
 
-export function isAdapterLine<Line extends object>(
-  line: Line,
-): line is Extract<Line, Pick<AdapterInvoke, 'f'>> {
-  return 'f' in line && String(line.f).startsWith(PREFIX);
-}
-
-export function kindOfLine({ f }: Pick<AdapterInvoke, 'f'>): Operation['f'] {
-  return f.slice(PREFIX.length) as Operation['f'];
+/** @returns null for the calls of other workloads */
+export function operationOf(call: Call | null): Operation | null {
+  for (const [f, type] of CALLS) {
+    if (!type.is(call)) continue;
+    const { node, invokedAt, endedAt, outcome, error: reason } = call;
+    const { value = call.input.value, balances } = call.output ?? {};
+    const mismatch = outcome === 'fail' && reason === MISMATCH && { isMismatch: true as const };
+    return { ...call.input, f, node, value, balances, invokedAt, endedAt, outcome, reason, ...mismatch };
+  }
+  return null;
 }
 
 /** Whether it changes a key. */

@@ -10,11 +10,12 @@ import type { Adapter } from './adapter-types.ts';
 import { adapterOf, Operations } from '../../compose/adapter.ts';
 import { Clients } from './clients.ts';
 import type { Server } from './clients.ts';
+import type { Readback } from './adapter-lines.ts';
 import { History } from '../../core/history/history.ts';
-import type { HistoryLine } from '../../core/history/line.ts';
 import { Secrets } from '../../core/util/secrets.ts';
 import { checked } from '../../../test/support/lab/adapter-history.ts';
 import { ask, Probe } from '../../compose/probe.ts';
+import type { Op } from '../../core/history/op.ts';
 
 const ADAPTER = adapterOf(
   Operations.parse({
@@ -70,9 +71,9 @@ function storeOf(values: Map<string, string>, manner: Manner): http.Server {
 
 /** Running clients, and the history that they write. */
 function started(adapter: Adapter, servers: readonly Server[], everyMs: number) {
-  const lines: HistoryLine[] = [];
+  const lines: (Op | Readback)[] = [];
   const history = new History(null);
-  history.listen((line) => lines.push(line));
+  history.listen((op) => lines.push(op));
   const clients = new Clients({
     target: { adapter, clients: { port: 'any', every: everyMs, timeout: 20_000 } },
     servers,

@@ -13,10 +13,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { Adapter, Asked, Call } from './adapter-types.ts';
-import { COMMON_ACCOUNT, isRead } from './adapter-lines.ts';
+import { COMMON_ACCOUNT, isRead, MISMATCH } from './adapter-lines.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
-import { endLine, invokeLine } from './adapter-operations.ts';
-import type { Answer, Asking as Request } from './adapter-operations.ts';
 import type { History } from '../../core/history/history.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
 import { mapValues } from '../../compose/project.ts';
@@ -61,7 +59,9 @@ const FINAL_TIMEOUT_MS = 10_000;
 
 const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.keys(all).length <= 100);
 
-type Asking = Omit<Request, 'node'>;
+type Asking = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
+type Answer = Pick<Operation, 'outcome'> &
+  Partial<Pick<Operation, 'value' | 'balances' | 'isMismatch' | 'reason'>>;
 
 export class Clients {
   readonly serving = new Serving();
@@ -136,15 +136,7 @@ export class Clients {
     const registers = values.includes(undefined)
       ? null
       : Object.fromEntries(REGISTERS.map((key, i) => [key, values[i]?.slice(0, 1_000) ?? null]));
-    return {
-      type: 'readback',
-      node: node.name,
-      at: this.#modules.history.now(),
-      shown,
-      missing,
-      wrong,
-      registers,
-    };
+    return { node: node.name, at: this.#modules.history.now(), shown, missing, wrong, registers };
   }
 
   /** As it may stand in a history. */
@@ -272,10 +264,9 @@ export class Clients {
 
   async #perform(node: Server, asking: Asking, work: (call: Call) => Promise<unknown>): Promise<Operation> {
     const { history, secrets, ended } = this.#modules;
-    const [op, request] = [history.nextOp(), { ...asking, node: node.name }];
-    const invokedAt = history.add(
-      invokeLine(op, { ...request, from: asking.from && secrets.aliasOf(asking.from) }),
-    );
+    const { f, ...input } = asking;
+    const value = { ...input, from: input.from && secrets.aliasOf(input.from) };
+    const { invokedAt, complete } = history.invoke({ f: `adapter.${f}`, value, node: node.name });
     const result: Answer = await this.#call(node, asking.key, work).then(
       (answer) => resultOf(asking, answer),
       (error: unknown) => ({
@@ -284,13 +275,12 @@ export class Clients {
         reason: errorMessage(error).slice(0, 250),
       }),
     );
-    const { value, reason } = result;
-    const shown = {
-      ...result,
-      ...(value && { value: secrets.aliasOf(value) }),
-      reason: reason && secrets.redact(reason),
-    };
-    const operation = { ...request, invokedAt, endedAt: history.add(endLine(op, request, shown)), ...result };
+    const { outcome, value: read, balances, isMismatch, reason = isMismatch ? MISMATCH : 'refused' } = result;
+    const endedAt =
+      outcome === 'ok'
+        ? complete(outcome, { value: read && secrets.aliasOf(read), balances })
+        : complete(outcome, null, secrets.redact(reason));
+    const operation = { ...asking, node: node.name, invokedAt, endedAt, ...result };
     this.serving.take(operation);
     ended(operation);
     return operation;

@@ -1,9 +1,10 @@
 import { checked } from '../../../test/support/lab/adapter-history.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
-import type { HistoryLine } from '../../core/history/line.ts';
 import type { Claims } from '../../core/history/properties.ts';
+import type { Op } from '../../core/history/op.ts';
+import { LAB, FAULT } from '../../core/history/events.ts';
 
-type Line = HistoryLine | Operation;
+type Line = Op | Operation | Readback;
 
 const ALL: Claims = {
   'no-lost-writes': true,
@@ -30,11 +31,14 @@ function operation(f: Operation['f'], key: string, value: string | null, at: num
 }
 
 function final(node: string, more: Partial<Readback> = {}): Line {
-  return { type: 'readback', node, at: 3_000, shown: KEYS, missing: [], registers: { r: 'v19' }, ...more };
+  return { node, at: 3_000, shown: KEYS, missing: [], registers: { r: 'v19' }, ...more };
 }
 
 function healed(at: number): Line {
-  return { type: 'fault', at, id: 0, phase: 'lifted', spec: { kind: 'kill', nodes: ['b'] }, nodes: ['b'] };
+  return {
+    ...FAULT.op({ id: 0, phase: 'lifted', spec: { kind: 'kill', nodes: ['b'] }, nodes: ['b'] }),
+    time: at,
+  };
 }
 
 function measured(what: 'gap' | 'recovery', ms: number | null): Line {
@@ -42,7 +46,7 @@ function measured(what: 'gap' | 'recovery', ms: number | null): Line {
     what === 'gap'
       ? 'longest time without a successful write or probe'
       : 'fault 0 healed → all nodes are ready and serve as before';
-  return { type: 'measured', at: 2_000, from: 1_000, what: said, ms, budgetMs: null, round: 0 };
+  return { ...LAB.measured.op({ from: 1_000, what: said, ms, budgetMs: null, round: 0 }), time: 2_000 };
 }
 
 /** Every 100 ms, a key's last value, a new value of the register, and a read of it. The first write overlaps a read. */
@@ -248,7 +252,7 @@ describe('a run is inconclusive', () => {
       'no-lost-writes',
     ],
   ])('if %s', (_name, isLeftOut, checker) => {
-    const lines = honest({}).filter((line) => 'type' in line || !isLeftOut(line));
+    const lines = honest({}).filter((line) => !('outcome' in line) || !isLeftOut(line));
     expect(not('pass', lines)).toEqual({ [checker]: 'unknown' });
   });
 });

@@ -1,14 +1,16 @@
 /** The checkers of an adapter's data compare operations with each other, so they judge when they have seen all. */
 import type { Operation, Readback } from './adapter-lines.ts';
-import { Operations } from './adapter-operations.ts';
-import type { HistoryLine, LineOf } from '../../core/history/line.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
+import type { Op, OpOf } from '../../core/history/op.ts';
+import { Calls } from '../../core/history/call.ts';
+import { LAB, FAULT } from '../../core/history/events.ts';
+import { READBACK, operationOf } from './adapter-lines.ts';
 
 export interface Observed {
   /** in the order of their ends */
   readonly operations: readonly Operation[];
   readonly finals: readonly Readback[];
-  readonly measured: readonly LineOf<'measured'>[];
+  readonly measured: readonly OpOf<typeof LAB.measured>['value'][];
   /** when the last fault was healed; null: none was */
   readonly healedAt: number | null;
 }
@@ -16,27 +18,27 @@ export interface Observed {
 export function observing(check: (observed: Observed) => Finding): Checker['begin'] {
   return (_nodes, share) => {
     const observed = share(Observing);
-    return { take: () => undefined, verdict: () => check(observed) };
+    return { add: () => undefined, verdict: () => check(observed) };
   };
 }
 
 class Observing implements Observed {
   readonly finals: Readback[] = [];
-  readonly measured: LineOf<'measured'>[] = [];
+  readonly measured: Observed['measured'][number][] = [];
   healedAt: number | null = null;
-  readonly #joining = new Operations();
+  readonly #calls = new Calls();
   readonly #ended: Operation[] = [];
 
   get operations(): readonly Operation[] {
-    return [...this.#ended, ...this.#joining.unended()];
+    this.#ended.push(...this.#calls.close().flatMap((call) => operationOf(call) ?? []));
+    return this.#ended;
   }
 
-  take(line: HistoryLine): void {
-    const operation = this.#joining.take(line);
+  add(op: Op): void {
+    const operation = operationOf(this.#calls.add(op));
     if (operation !== null) this.#ended.push(operation);
-    if (line.type === 'readback') this.finals.push(line);
-    if (line.type === 'measured') this.measured.push(line);
-    if (line.type === 'fault' && line.phase === 'lifted')
-      this.healedAt = Math.max(this.healedAt ?? 0, line.at);
+    if (READBACK.is(op)) this.finals.push({ ...op.value, node: op.node, at: op.time });
+    if (LAB.measured.is(op)) this.measured.push(op.value);
+    if (FAULT.is(op) && op.value.phase === 'lifted') this.healedAt = Math.max(this.healedAt ?? 0, op.time);
   }
 }

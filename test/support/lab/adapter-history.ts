@@ -1,27 +1,31 @@
 /** Histories of a target file's clients, for tests of its checkers. */
 import { adapterCheckersOf } from '../../../chaos/workloads/adapter/index.ts';
 import type { CheckResult } from '../../../chaos/core/checker.ts';
+import { MISMATCH, READBACK } from '../../../chaos/workloads/adapter/adapter-lines.ts';
 import { CheckerSet } from '../../../chaos/core/checker.ts';
-import type { Operation } from '../../../chaos/workloads/adapter/adapter-lines.ts';
-import { endLine, invokeLine } from '../../../chaos/workloads/adapter/adapter-operations.ts';
-import { HistoryLine } from '../../../chaos/core/history/line.ts';
+import type { Operation, Readback } from '../../../chaos/workloads/adapter/adapter-lines.ts';
 import type { Claims } from '../../../chaos/core/history/properties.ts';
+import type { Op } from '../../../chaos/core/history/op.ts';
+import { opsOf } from '../../../chaos/core/history/call.ts';
 
 /** @param happened each operation stands for its two lines */
 export function checked(
   claims: Claims,
-  happened: readonly (HistoryLine | Operation)[],
+  happened: readonly (Op | Operation | Readback)[],
 ): readonly CheckResult[] {
   const checking = new CheckerSet(adapterCheckersOf(claims), []);
-  for (const [i, one] of happened.entries()) {
-    const lines =
-      'type' in one
-        ? [one]
-        : [
-            { ...invokeLine(i + 1, one), at: one.invokedAt },
-            { ...endLine(i + 1, one, one), at: one.endedAt },
-          ];
-    for (const line of lines) checking.take(HistoryLine.parse(line));
-  }
+  for (const [i, one] of happened.entries()) for (const op of opsOfAdapter(one, i)) checking.add(op);
   return checking.verdicts();
+}
+
+export function opsOfAdapter(one: Op | Operation | Readback, process: number): readonly Op[] {
+  if ('process' in one) return [one];
+  if ('shown' in one) {
+    const { node, at, ...shown } = one;
+    return [{ ...READBACK.op(shown, node), time: at }];
+  }
+  const { f, key, value, from, balances, outcome, isMismatch, reason } = one;
+  const output = outcome === 'ok' ? { value, balances } : null;
+  const input = { key, value: f === 'read' ? null : value, from };
+  return opsOf({ ...one, process, f: `adapter.${f}`, input, output, error: isMismatch ? MISMATCH : reason });
 }

@@ -1,7 +1,7 @@
 /** One checker's finding on a made-up history. */
-import type { HistoryLine } from '../../../chaos/core/history/line.ts';
 import { CheckerSet } from '../../../chaos/core/checker.ts';
 import type { Checker, Finding } from '../../../chaos/core/checker.ts';
+import type { Op } from '../../../chaos/core/history/op.ts';
 
 interface Told extends Pick<Finding, 'verdict' | 'numbers' | 'promises'> {
   readonly detail: string;
@@ -14,11 +14,11 @@ interface Told extends Pick<Finding, 'verdict' | 'numbers' | 'promises'> {
 
 export function judge(
   checker: Checker,
-  lines: readonly HistoryLine[],
+  lines: readonly Op[],
   nodes: readonly string[] = ['a', 'b', 'c'],
 ): Told {
   const checking = new CheckerSet([checker], nodes);
-  for (const line of lines) checking.take(line);
+  for (const op of lines) checking.add(op);
   const [finding] = checking.verdicts();
   if (finding === undefined) throw new Error(`${checker.name} gives no result`);
   const { verdict, detail, violations, numbers, promises } = finding;

@@ -17,7 +17,7 @@ export function sampleResults(): Results {
     verdict: 'fail',
     reasons: ['no acknowledged write is lost: 1 against it; 40 acknowledged'],
     unproven: null,
-    writes: { ok: 40, fail: 1, info: 2 },
+    calls: { ok: 40, fail: 1, info: 2 },
     measurements: [
       { what: 'P2P dropped → sync_mode HTTP', from: 5_000, ms: 989, budgetMs: 1_500, round: 1 },
       { what: 'lifted → back to P2P', from: 9_000, ms: null, budgetMs: 2_000, round: 1 },

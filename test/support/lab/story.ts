@@ -1,24 +1,35 @@
 /** Made-up histories for the tests of the checkers, told step by step: as they should be, and then spoiled. */
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import type { FaultSpec } from '../../../chaos/faults/registry.ts';
-import type { HistoryLine, LineOf } from '../../../chaos/core/history/line.ts';
+import type { Op, OpOf } from '../../../chaos/core/history/op.ts';
+import type { CallOf } from '../../../chaos/core/history/call.ts';
+import { LAB, FAULT } from '../../../chaos/core/history/events.ts';
+import { OBSERVED } from '../../../chaos/lattice/observations.ts';
+import { STORE } from '../../../chaos/lattice/workloads/calls.ts';
 
 export const NODES = ['a', 'b', 'c'];
 const ANSWER_MS = 5;
 
-type Fields<Line> = Line extends unknown ? Omit<Line, 'at' | 'op' | 'node'> : never;
-type Invoke<Line = LineOf<'invoke'>> = Line extends unknown ? Omit<Fields<Line>, 'type'> : never;
-export type End = Fields<LineOf<'ok' | 'fail' | 'info'>>;
+type Calls = { [F in keyof typeof STORE]: CallOf<(typeof STORE)[F]> };
+type Invoke = { [F in keyof Calls]: { f: F } & Calls[F]['input'] }[keyof Calls];
+/** The type of a completion, with the fields of its value. */
+export type End = { type: Op['type']; error?: string } & NonNullable<Calls[keyof Calls]['output']>;
+
+/** The first operation of a run. */
+export function header(backend: string): Op {
+  return { ...LAB.run.op({ version: 2, runId: '', scenario: '', backend, seed: 1, nodes: NODES }), time: 0 };
+}
 
 export class Story {
-  readonly lines: HistoryLine[] = [];
-  #op = 0;
+  readonly lines: Op[] = [];
+  #process = 0;
   #faults = 0;
 
   call(node: string, at: number, invoke: Invoke, end: End, tookMs = ANSWER_MS): void {
-    this.#op += 1;
-    this.lines.push({ type: 'invoke', at, op: this.#op, node, ...invoke });
-    this.lines.push({ at: at + tookMs, op: this.#op, node, ...end });
+    const [{ f, ...input }, { type, error, ...output }] = [invoke, end];
+    const about = { process: (this.#process += 1), f: STORE[f].f, node };
+    this.lines.push({ ...about, type: 'invoke', value: input, time: at });
+    this.lines.push({ ...about, type, value: output, error, time: at + tookMs });
   }
 
   /** @param value null: a delete */
@@ -28,7 +39,7 @@ export class Story {
     key: string,
     value: string | number | null,
     options: Omit<Extract<Invoke, { f: 'write' }>, 'f' | 'key' | 'value'> = {},
-    end: End = { type: 'ok', f: 'write', acks: options.w === undefined ? 1 : NODES.length },
+    end: End = { type: 'ok', acks: options.w === undefined ? 1 : NODES.length },
   ): void {
     this.call(node, at, { f: 'write', key, value: value === null ? null : String(value), ...options }, end);
   }
@@ -36,25 +47,25 @@ export class Story {
   /** @param values the winner and its siblings */
   read(node: string, at: number, key: string, values: readonly string[], tookMs = ANSWER_MS): void {
     const found = { values, conflict: values.length > 1 };
-    this.call(node, at, { f: 'read', key }, { type: 'ok', f: 'read', found }, tookMs);
+    this.call(node, at, { f: 'read', key }, { type: 'ok', found }, tookMs);
   }
 
   seen(node: string, at: number, key: string): void {
-    this.lines.push({ type: 'seen', at, node, key });
+    this.lines.push({ ...OBSERVED.seen.op(key, node), time: at });
   }
 
   status(node: string, at: number, mode: SyncMode, p2pUp: number, httpUp: number): void {
-    this.lines.push({ type: 'status', at, node, mode, forced: null, p2pUp, httpUp });
+    this.lines.push({ ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp }, node), time: at });
   }
 
-  mark(mark: LineOf<'mark'>['mark'], at: number): void {
-    this.lines.push({ type: 'mark', at, mark, node: '' });
+  mark(mark: OpOf<typeof LAB.mark>['value'], at: number): void {
+    this.lines.push({ ...LAB.mark.op(mark), time: at });
   }
 
   fault(spec: FaultSpec, at: number, liftedAt: number, nodes: readonly string[] = []): void {
     const id = this.#faults++;
-    const phase = (phaseOf: LineOf<'fault'>['phase'], time: number): void =>
-      void this.lines.push({ type: 'fault', at: time, id, phase: phaseOf, spec, nodes });
+    const phase = (phaseOf: OpOf<typeof FAULT>['value']['phase'], time: number): void =>
+      void this.lines.push({ ...FAULT.op({ id, phase: phaseOf, spec, nodes }), time: time });
     phase('begun', at);
     phase('complete', at + 50);
     phase('lifted', liftedAt);
@@ -69,29 +80,15 @@ export class Story {
       listed: [],
     }));
     for (const node of nodes) {
-      this.lines.push({ type: 'entries', at, node, entries });
+      this.lines.push({ ...OBSERVED.entries.op(entries, node), time: at });
       this.lines.push({
-        type: 'final',
-        at,
-        node,
-        root: 'root',
-        size: 0,
-        told: [],
-        counts: [],
-        isSteady: true,
+        ...OBSERVED.final.op({ root: 'root', size: 0, told: [], counts: [], isSteady: true }, node),
+        time: at,
       });
     }
   }
 
-  /** The lines, one type of them changed or left out. */
-  changed<T extends HistoryLine['type']>(
-    type: T,
-    change: (line: LineOf<T>) => HistoryLine | null,
-  ): readonly HistoryLine[] {
-    return this.lines.flatMap((line) => (line.type === type ? (change(line as LineOf<T>) ?? []) : line));
-  }
-
-  inOrder(): readonly HistoryLine[] {
-    return this.lines.toSorted((a, b) => a.at - b.at);
+  inOrder(): readonly Op[] {
+    return this.lines.toSorted((a, b) => a.time - b.time);
   }
 }

@@ -1,27 +1,22 @@
-import type { Operation } from '../workloads/adapter/adapter-lines.ts';
-import { endLine, invokeLine } from '../workloads/adapter/adapter-operations.ts';
-import type { Answer } from '../workloads/adapter/adapter-operations.ts';
-import { jepsenHistoryOf } from './jepsen.ts';
-import { HistoryLine } from '../core/history/line.ts';
+import type { Operation } from './adapter-lines.ts';
+import { opsOfAdapter } from '../../../test/support/lab/adapter-history.ts';
+import { ednOf } from '../../report/jepsen.ts';
+import { jepsenWorkloadsOf } from './jepsen.ts';
+import type { Op } from '../../core/history/op.ts';
+import { FAULT } from '../../core/history/events.ts';
+import { READBACK } from './adapter-lines.ts';
 
 const REGISTERS = [
   ...call(1, 2, { f: 'write', key: 'x', value: 'v1' }, { outcome: 'info', reason: 'no "answer"' }),
   ...call(3, 5, { f: 'read', key: 'x' }, { outcome: 'ok', value: 'v1' }),
   ...call(4, 6, { f: 'cas', key: 'y', from: 'v0', value: 'v2' }, { outcome: 'fail', isMismatch: true }),
   ...call(7, 7.5, { f: 'read', key: 'y' }, { outcome: 'ok', value: null }),
-  HistoryLine.parse({
-    type: 'fault',
-    at: 2.5,
-    id: 0,
-    phase: 'begun',
-    spec: { kind: 'kill', nodes: ['n'] },
-    nodes: [],
-  }),
+  { ...FAULT.op({ id: 0, phase: 'begun', spec: { kind: 'kill', nodes: ['n'] }, nodes: [] }), time: 2.5 },
 ];
 const ADDS = [1, 3].flatMap((at) => call(at, at + 1, { f: 'add', key: `key-${at}` }, { outcome: 'ok' }));
 
 describe("a history in Jepsen's format", () => {
-  it('has one op per line in the order of time, and reuses only processes whose last call has ended', () => {
+  it('has one op per line in the order of time', () => {
     expect(jepsenHistoryOf(REGISTERS, 'registers').join('\n')).toBe(
       String.raw`{:index 0, :time 1000000, :type :invoke, :process 0, :f :write, :value ["x" "v1"], :node "n"}
 {:index 1, :time 2000000, :type :info, :process 0, :f :write, :value ["x" "v1"], :node "n", :error "no \"answer\""}
@@ -43,18 +38,19 @@ describe("a history in Jepsen's format", () => {
     [
       'what any node shows',
       { shown: ['key-3'], missing: [] },
-      ':type :ok, :process 1, :f :read, :value #{1 3}}',
+      ':type :ok, :process 2, :f :read, :value #{1 3}}',
     ],
     [
       'a key that all nodes miss',
       { shown: [], missing: ['key-3'] },
-      ':type :ok, :process 1, :f :read, :value #{1}}',
+      ':type :ok, :process 2, :f :read, :value #{1}}',
     ],
-    ['a failure if a node gave no answer', { shown: [], missing: [] }, ':type :fail, :process 1, :f :read'],
+    ['a failure if a node gave no answer', { shown: [], missing: [] }, ':type :fail, :process 2, :f :read'],
   ])('ends the set with a read that reveals %s', (_, second, end) => {
-    const finals = [{ shown: ['key-1'], missing: ['key-3'] }, second].map((final, i) =>
-      HistoryLine.parse({ type: 'readback', at: 9, node: `n${i}`, registers: null, ...final }),
-    );
+    const finals = [{ shown: ['key-1'], missing: ['key-3'] }, second].map((final, i) => ({
+      ...READBACK.op({ registers: null, ...final }, `n${i}`),
+      time: 9,
+    }));
     const lines = jepsenHistoryOf([...ADDS, ...finals], 'set');
     expect(lines[0]).toContain(':f :add, :value 1,');
     expect(lines.at(-1)).toContain(end);
@@ -72,21 +68,22 @@ describe("a history in Jepsen's format", () => {
     expect(last).toContain(':f :read, :value {"bank" -1, "a" 1}');
   });
 
-  it('is refused for a workload that the run does not have', () => {
-    expect(() => jepsenHistoryOf(REGISTERS, 'bank')).toThrow('no workload bank, only registers, x, y');
-    expect(() => jepsenHistoryOf([], 'registers')).toThrow('only a run of a --target with an adapter');
+  it('has only the workloads that the run has', () => {
+    expect([...jepsenWorkloadsOf(REGISTERS).keys()]).toEqual(['registers', 'x', 'y']);
+    expect(jepsenWorkloadsOf([]).size).toBe(0);
   });
 });
+
+function jepsenHistoryOf(history: readonly Op[], workload: string): readonly string[] {
+  return ednOf(jepsenWorkloadsOf(history).get(workload) ?? []);
+}
 
 function call(
   from: number,
   to: number,
   given: Pick<Operation, 'f' | 'key'> & Partial<Operation>,
-  answer: Answer,
+  answer: Pick<Operation, 'outcome'> & Partial<Operation>,
 ) {
-  const asking = { node: 'n', value: null, ...given };
-  return [
-    HistoryLine.parse({ ...invokeLine(from, asking), at: from }),
-    HistoryLine.parse({ ...endLine(from, asking, answer), at: to }),
-  ];
+  const process = { 1: 0, 4: 2 }[from] ?? 1;
+  return opsOfAdapter({ node: 'n', value: null, invokedAt: from, endedAt: to, ...given, ...answer }, process);
 }

@@ -1,0 +1,66 @@
+/** The events that the lab itself records in the history of every run. */
+import { z } from 'zod';
+import { FaultSpec } from '../../faults/registry.ts';
+import { eventType, LongText, nodeEventType, ShortText, Timestamp } from './op.ts';
+import { Claims, Exceptions } from './properties.ts';
+
+const nodes = z.array(ShortText).max(10_000).readonly();
+const ms = z.number().min(0).max(1e9);
+/** `from`: when it began */
+const measurement = { from: Timestamp, what: LongText, round: z.int().min(0) };
+
+/**
+ * A phase of a fault. begun: in force somewhere · complete: in force everywhere · lifting · lifted · gone: checked to
+ * be gone · unproven: it may not have been in force. `nodes`: the nodes whose process, disk or clock it affects; empty
+ * for a partition.
+ */
+export const FAULT = eventType(
+  'nemesis',
+  'fault',
+  z.strictObject({
+    id: z.int().min(0),
+    phase: z.enum(['begun', 'complete', 'unproven', 'lifting', 'lifted', 'gone']),
+    spec: FaultSpec,
+    nodes,
+  }),
+);
+
+export const LAB = {
+  /** the first operation */
+  run: eventType(
+    'lab',
+    'run',
+    z.strictObject({
+      version: z.literal(2),
+      runId: ShortText,
+      scenario: ShortText,
+      backend: ShortText,
+      seed: z.int().min(0),
+      nodes,
+      claims: Claims.optional(),
+      exceptions: Exceptions.optional(),
+    }),
+  ),
+  /**
+   * steady: the cluster is healthy and the workloads run · healed: the last fault is lifted · recovered: it serves as
+   * before · converged: the clients have stopped, and all nodes have one state
+   */
+  mark: eventType('lab', 'mark', z.enum(['steady', 'healed', 'recovered', 'converged'])),
+  /** `ms` null: it never happened. `isStrict`: real nodes must meet this budget, and not only its generous limit */
+  measured: eventType(
+    'lab',
+    'measured',
+    z.strictObject({
+      ...measurement,
+      ms: ms.nullable(),
+      budgetMs: ms.nullable(),
+      isStrict: z.literal(true).optional(),
+    }),
+  ),
+  /** something that has a budget but could not be measured, and why */
+  unmeasured: eventType('lab', 'unmeasured', z.strictObject({ ...measurement, why: LongText, budgetMs: ms })),
+  /** a serving node exited unexpectedly; `said`: the end of its log; `exitCode` null: ended by a signal */
+  died: nodeEventType('lab', 'died', z.strictObject({ exitCode: z.int().nullable(), said: LongText })),
+  /** a step exceeded its hard time limit, and the scenario ended here */
+  limit: eventType('lab', 'limit', z.strictObject({ what: LongText, limitMs: ms, seen: LongText })),
+};

@@ -1,0 +1,89 @@
+/** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
+import { z } from 'zod';
+import { LongText, nodeEventType, ShortText } from '../core/history/op.ts';
+import { Found, key, label, listOf } from './workloads/calls.ts';
+
+const count = z.int().min(0);
+const root = z.string().max(64);
+const version = z.string().max(200);
+const lung = z.enum(['P2P', 'HTTP']);
+
+/** A key in the end: its live records, the winner first, and how a listing shows it. */
+const FinalEntry = z.strictObject({
+  key,
+  /** `expiry`: a value that expires, or the tombstone of one */
+  records: listOf(z.strictObject({ id: version, value: label, expiry: z.literal(true).optional() })),
+  listed: z.array(Found.extend({ version })).max(2).readonly(),
+});
+export type FinalEntry = z.infer<typeof FinalEntry>;
+
+/** A question to a node, for the checker `check`. `found` null: no answer. A control tests the other probes. */
+const Probe = z.strictObject({
+  check: ShortText,
+  what: LongText,
+  wanted: z.array(key).max(10).readonly(),
+  found: LongText.nullable(),
+  isControl: z.boolean().optional(),
+});
+export type Probe = z.infer<typeof Probe>;
+
+/**
+ * The bytes that a node sent on each lung while it spread one large value, and the secrets that were readable in them.
+ * `captured` null: the capture is incomplete, the value did not arrive, or the mode changed.
+ */
+const Traffic = z.strictObject({
+  mode: lung,
+  valueBytes: z.int().min(1),
+  captured: z
+    .strictObject({
+      p2p: count,
+      http: count,
+      readable: z.array(z.strictObject({ lung: z.enum(['p2p', 'http']), text: key })).max(100),
+      repeatsKeystream: z.boolean().optional(),
+    })
+    .nullable(),
+});
+export type Traffic = z.infer<typeof Traffic>;
+
+export const OBSERVED = {
+  /** this key was readable on the node for the first time */
+  seen: observation('seen', key),
+  /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */
+  status: observation(
+    'status',
+    z.strictObject({
+      mode: z.enum(['P2P', 'HTTP', 'NONE']),
+      forced: lung.nullable(),
+      p2pUp: count,
+      httpUp: count,
+    }),
+  ),
+  /** why it gives no status */
+  unreachable: observation('unreachable', LongText),
+  /** the first digits of the node's Merkle root, whenever it has changed */
+  root: observation('root', root),
+  /** the operator forces a lung, or returns to automatic (null) */
+  force: observation('force', lung.nullable()),
+  probe: observation('probe', Probe),
+  traffic: observation('traffic', Traffic),
+  /** one page of a node's final state; `final` follows the last page */
+  entries: observation('entries', listOf(FinalEntry)),
+  final: observation(
+    'final',
+    z.strictObject({
+      /** the root and the number of keys that the node has signed together with its records */
+      root,
+      size: count,
+      /** the root in its other answers */
+      told: z.array(root).max(10).readonly(),
+      /** how many keys its other listings have */
+      counts: z.array(z.number()).max(10).readonly(),
+      /** false: its root changed while it was read */
+      isSteady: z.boolean(),
+    }),
+  ),
+};
+
+function observation<Value>(f: string, schema: z.ZodType<Value>) {
+  return nodeEventType('lattice', f, schema);
+}

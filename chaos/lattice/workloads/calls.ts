@@ -1,0 +1,74 @@
+/** The calls of the store's clients, as a history has them. A label stands for a value; a delete has null instead. */
+import { z } from 'zod';
+import { callType } from '../../core/history/call.ts';
+import { ShortText, Timestamp } from '../../core/history/op.ts';
+
+export const key = z.string().max(512);
+export const label = ShortText.nullable();
+/** The entries of one batch, or of one page of a final read. */
+export const listOf = <T extends z.ZodType>(item: T) => z.array(item).max(1_000).readonly();
+const pairsOf = <T extends z.ZodType>(item: T) => listOf(z.tuple([key, item]).readonly());
+
+/** `values`: the winner and its siblings; empty: the key has no value */
+export const Found = z.strictObject({ values: listOf(label), conflict: z.boolean() });
+export type Found = z.infer<typeof Found>;
+
+/** In every completion. `retried`: a try had no answer, or a 5xx. `refused`: when the first and last of several came */
+const Tries = z.strictObject({
+  retried: z.literal(true).optional(),
+  refused: z.tuple([Timestamp, Timestamp]).readonly().optional(),
+});
+export type Tries = z.infer<typeof Tries>;
+
+/** `status`: of the HTTP answer; 0: there was none */
+const failure = Tries.extend({ status: z.int().min(0).max(999).optional() });
+const w = z.enum(['majority', 'all']).optional();
+
+export const STORE = {
+  write: storeCall(
+    'write',
+    {
+      key,
+      value: label,
+      ttlMs: z.int().positive().optional(),
+      w,
+      /** a condition: the key has the version of this write; null: it has no value */
+      expects: label.optional(),
+      /** what is wrong with the request, on purpose */
+      invalid: ShortText.optional(),
+    },
+    { acks: z.number() },
+  ),
+  /** `prefix`: the client deletes by this prefix, and `entries` are the keys that it has written there */
+  batch: storeCall(
+    'batch',
+    { entries: pairsOf(label), prefix: key.optional(), w },
+    { acks: z.number().optional() },
+  ),
+  read: storeCall('read', { key }, { found: Found }),
+  /** `signer`: the node's id */
+  prove: storeCall('prove', { key }, { found: Found, proof: z.unknown(), signer: ShortText }),
+  /** `keys`: all that were written in the range, in the order of the listing */
+  list: storeCall('list', { keys: listOf(key) }, { listed: pairsOf(Found) }),
+  /**
+   * Begins with the write of the last key, a marker, and ends with the event of that write. `events`: since the last
+   * snapshot began. `liveAt`: when that snapshot was complete
+   */
+  watch: storeCall(
+    'watch',
+    { keys: listOf(key), openedAt: Timestamp },
+    { events: pairsOf(label), liveAt: Timestamp },
+  ),
+};
+
+function storeCall<In extends z.ZodRawShape, Out extends z.ZodRawShape>(
+  name: string,
+  input: In,
+  output: Out,
+) {
+  return callType(`store.${name}`, {
+    input: z.strictObject(input),
+    output: z.strictObject({ ...Tries.shape, ...output }),
+    failure,
+  });
+}
