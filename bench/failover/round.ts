@@ -4,8 +4,10 @@
  *
  *   fault ─ detected ─ mode switched ─ first write crosses          lifted ─ first link ─ back in P2P ─ roots equal
  */
-import type { Evidence, Injected } from '../../chaos/core/fault.ts';
-import { injectAndHeal } from '../../chaos/core/nemesis/inject.ts';
+import type { Injected } from '../../chaos/core/fault.ts';
+import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
+import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
+import type { FaultWatch } from '../../chaos/core/workload.ts';
 import type { SyncMode } from '../../node/protocol/events.ts';
 import type { ProbeWrite } from './write-probe.ts';
 import { unseenMs } from './write-probe.ts';
@@ -77,35 +79,40 @@ export async function runRound(observed: ObservedCluster, options: RoundOptions)
   const beganAt = Date.now();
   const refusedBefore = probe.refused;
 
-  const fault = cluster.fault(specOf(kind, cluster.backend, watches.names, victim.name));
+  const lab = standaloneLab(cluster);
+  const { history } = lab;
   const timedOut: string[] = [];
   const inTime = async (what: string, claim: () => boolean, limitMs: number): Promise<void> => {
     if (!(await watches.until(claim, limitMs))) timedOut.push(what);
   };
   let localWrite: ProbeWrite | null | undefined;
   let times: Round['ms'] = {};
-  const proofs: Evidence[] = [];
-  const gone = await injectAndHeal(
-    fault,
-    {
-      inForce: async (injected) => {
-        await inTime('the fault is noticed', () => timeline.hasNoticed(injected.beganAt), NOTICE_LIMIT_MS);
-        await timeline.awaitWrites(WRITES_AFTER, 'after');
-        if (kind === 'both-cut') localWrite = await probe.write(victim.name);
-        probe.pause();
-        await inTime('every write is seen', () => probe.allSeen, WRITE_LIMIT_MS);
-        times = timeline.timesOf(injected);
-      },
-      proven: (evidence) => void proofs.push(evidence),
-      lifted: async (at) => {
-        probe.rotate([], watches.names);
-        const fresh = await timeline.writeFresh();
-        await inTime('everything is as before', () => timeline.hasRecovered(at, fresh), RECOVERY_LIMIT_MS);
-        times = { ...times, ...timeline.recoveryTimes(at, fresh) };
-      },
+  const timing: FaultWatch = {
+    inForce: async ({ begunAt, completeAt }) => {
+      const injected = { beganAt: history.epochMsOf(begunAt), completeAt: history.epochMsOf(completeAt) };
+      await inTime('the fault is noticed', () => timeline.hasNoticed(injected.beganAt), NOTICE_LIMIT_MS);
+      await timeline.awaitWrites(WRITES_AFTER, 'after');
+      if (kind === 'both-cut') localWrite = await probe.write(victim.name);
+      probe.pause();
+      await inTime('every write is seen', () => probe.allSeen, WRITE_LIMIT_MS);
+      times = timeline.timesOf(injected);
     },
-    { probes },
-  );
+    healed: async (liftedAt) => {
+      const at = history.epochMsOf(liftedAt);
+      probe.rotate([], watches.names);
+      const fresh = await timeline.writeFresh();
+      await inTime('everything is as before', () => timeline.hasRecovered(at, fresh), RECOVERY_LIMIT_MS);
+      times = { ...times, ...timeline.recoveryTimes(at, fresh) };
+    },
+  };
+  const nemesis = new Nemesis(lab, [{ watch: () => timing, checksHealLate: true }], {
+    probes,
+    proofLimitMs: 0,
+  });
+  const spec = specOf(kind, cluster.backend, watches.names, victim.name);
+  const fault = await nemesis.inject({ do: 'fault', id: number, at: 0, holdMs: 0, spec });
+  const { doubts } = await fault.heal();
+  if (!('recovered' in times)) throw new Error(`the fault ${kind} failed: ${doubts.join('; ')}`);
   return {
     fault: kind,
     number,
@@ -113,9 +120,7 @@ export async function runRound(observed: ObservedCluster, options: RoundOptions)
     ms: times,
     falseSwitches: timeline.falseSwitches(beganAt),
     refused: probe.refused - refusedBefore + (localWrite === null ? 1 : 0),
-    failedChecks: [...proofs, gone].flatMap(({ checks }) =>
-      checks.filter(({ holds }) => !holds).map(({ claim }) => claim),
-    ),
+    failedChecks: doubts,
     timedOut,
   };
 }

@@ -1,7 +1,8 @@
 /** Nodes in the lab's containers, cut apart by the lab's partition. */
 import { breakable } from '../../chaos/lattice/cluster/open.ts';
 import { split } from '../../chaos/core/grudges.ts';
-import { hold } from '../../chaos/core/nemesis/hold.ts';
+import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
+import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
 import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { startContainerCluster } from '../../chaos/lattice/cluster/containers/cluster.ts';
 import type { LatticeNode } from '../../chaos/lattice/cluster/containers/node.ts';
@@ -9,7 +10,7 @@ import { newRunId } from '../nodes.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 
 /** Probes between all pairs would cost more than the nodes. The suite checks the effect of the cut itself. */
-const NO_PROBES = { probes: false };
+const NO_PROBES = { probes: false, proofLimitMs: 0 };
 const NODE_STATUS = 'cat "$(grep -l MainThread /proc/[0-9]*/status | head -n 1)"';
 
 export async function startContainers({
@@ -40,13 +41,14 @@ export async function startContainers({
     cut: async () => {
       const names = cluster.nodes.map(({ name }) => name);
       const grudges = split(names, [names.slice(0, minority), names.slice(minority)]);
-      const fault = cluster.fault({ kind: 'partition', grudges, how: 'drop' });
-      let dropped: number | null = null;
-      const { end } = await hold(fault, (evidence) => ({ dropped } = evidence), NO_PROBES);
+      const spec = { kind: 'partition', grudges, how: 'drop' } as const;
+      const nemesis = new Nemesis(standaloneLab(cluster), [], NO_PROBES);
+      const cut = await nemesis.inject({ do: 'fault', id: 1, at: 0, holdMs: 0, spec });
+      if (cut.begunAt === null) throw new Error(`the cut failed: ${(await cut.heal()).doubts.join('; ')}`);
       return async () => {
-        await end();
-        if (dropped === null) throw new Error('the counters of the cut could not be read');
-        return dropped;
+        const { inForce } = await cut.heal();
+        if (inForce === null) throw new Error('the counters of the cut could not be read');
+        return inForce.dropped;
       };
     },
     close: async () => {

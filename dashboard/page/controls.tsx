@@ -26,11 +26,11 @@ export function Controls({ draw }: { readonly draw: () => void }) {
     <section class="panel controls" aria-label={words.target}>
       <fieldset disabled={isStale}>
         <TargetChoice names={names} />
-        <div class="deeds">
-          <span class="deeds-name" id="deeds-cut">
+        <div class="actions">
+          <span class="actions-name" id="actions-cut">
             {words.cut}
           </span>
-          <div class="button-row" role="group" aria-labelledby="deeds-cut">
+          <div class="button-row" role="group" aria-labelledby="actions-cut">
             {LUNGS.map((lung) => (
               <button
                 key={lung}
@@ -42,26 +42,26 @@ export function Controls({ draw }: { readonly draw: () => void }) {
               </button>
             ))}
           </div>
-          <span class="deeds-name" id="deeds-process">
+          <span class="actions-name" id="actions-process">
             {words.process}
           </span>
-          <div class="button-row" role="group" aria-labelledby="deeds-process">
-            {(['kill', 'freeze', 'restart'] as const).map((deed) => (
+          <div class="button-row" role="group" aria-labelledby="actions-process">
+            {(['kill', 'freeze', 'restart'] as const).map((action) => (
               <button
-                key={deed}
+                key={action}
                 type="button"
                 class="button"
                 disabled={!isSingle}
-                onClick={() => isSingle && void act({ do: deed, node: single })}
+                onClick={() => isSingle && void act({ do: action, node: single })}
               >
-                {words[deed]}
+                {words[action]}
               </button>
             ))}
           </div>
-          <span class="deeds-name" id="deeds-network">
+          <span class="actions-name" id="actions-network">
             {words.network}
           </span>
-          <div class="button-row" role="group" aria-labelledby="deeds-network">
+          <div class="button-row" role="group" aria-labelledby="actions-network">
             <button
               type="button"
               class="button"
@@ -80,10 +80,10 @@ export function Controls({ draw }: { readonly draw: () => void }) {
             </button>
           </div>
           <ZoneCuts />
-          <span class="deeds-name" id="deeds-data">
+          <span class="actions-name" id="actions-data">
             {words.data}
           </span>
-          <div class="button-row" role="group" aria-labelledby="deeds-data">
+          <div class="button-row" role="group" aria-labelledby="actions-data">
             <button
               type="button"
               class="button"
@@ -154,10 +154,10 @@ function ZoneCuts() {
   if (zones.length === 0) return null;
   return (
     <>
-      <span class="deeds-name" id="deeds-zone">
+      <span class="actions-name" id="actions-zone">
         {words.cutZone}
       </span>
-      <div class="button-row" role="group" aria-labelledby="deeds-zone">
+      <div class="button-row" role="group" aria-labelledby="actions-zone">
         {zones.map(({ name, nodes, others }) => (
           <button
             key={name}
@@ -179,7 +179,7 @@ function FaultLine({ fault }: { readonly fault: FaultView }) {
   return (
     <li class="fault">
       <div>
-        <strong title={fault.means}>{words.deed(fault.deed)}</strong>
+        <strong title={fault.means}>{words.faultName(fault.request)}</strong>
         <span class="quiet">
           {figures.clock(room.now() - fault.from)}
           {fault.dropped > 0 && ` · ${words.keptBack(figures.count(fault.dropped))}`}

@@ -62,7 +62,7 @@ function toneOf(fact: LogFact): 'plain' | 'good' | 'warn' | 'bad' {
     case 'states':
       return fact.count === 1 ? 'good' : 'warn';
     case 'begun':
-    case 'trouble':
+    case 'error':
       return 'bad';
     case 'proof':
       return fact.proven ? 'plain' : 'warn';

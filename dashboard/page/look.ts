@@ -49,10 +49,10 @@ export function letterOf(group: number | null): string {
 /** The most serious condition of the node. */
 function conditionOf(view: RoomView, node: NodeView): Look['condition'] {
   const lungs = new Set<CutLung>();
-  for (const { deed } of faultsInForce(view)) {
-    if (deed.kind === 'kill' && deed.node === node.name) return 'killed';
-    if (deed.kind === 'freeze' && deed.node === node.name) return 'frozen';
-    if (deed.kind === 'cut' && deed.nodes.includes(node.name)) lungs.add(deed.lung);
+  for (const { request } of faultsInForce(view)) {
+    if (request.kind === 'kill' && request.node === node.name) return 'killed';
+    if (request.kind === 'freeze' && request.node === node.name) return 'frozen';
+    if (request.kind === 'cut' && request.nodes.includes(node.name)) lungs.add(request.lung);
   }
   if (node.reach === 'down') return 'down';
   if (node.said === null) return 'starting';

@@ -1,12 +1,12 @@
 /** The page in English. */
-import type { CutLung, FaultDeed, LogFact } from '../room/model.ts';
+import type { CutLung, FaultRequest, LogFact } from '../room/model.ts';
 import type { Figures } from './format.ts';
-import { wordDeed } from './page-words.ts';
-import type { DeedWords, PageWords } from './page-words.ts';
+import { describeFault } from './page-words.ts';
+import type { FaultWords, PageWords } from './page-words.ts';
 
 const LUNGS: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P and HTTP' };
 
-const DEEDS: DeedWords = {
+const FAULT_WORDS: FaultWords = {
   everywhere: 'all nodes',
   cut: (lung, nodes) => `${LUNGS[lung]} cut · ${nodes}`,
   partition: (lung, groups) => `Partition${lung === 'both' ? '' : ` of ${LUNGS[lung]}`} · ${groups}`,
@@ -14,7 +14,7 @@ const DEEDS: DeedWords = {
   freeze: (node) => `${node} frozen`,
 };
 
-const deed = (one: FaultDeed): string => wordDeed(one, DEEDS);
+const faultName = (one: FaultRequest): string => describeFault(one, FAULT_WORDS);
 
 const nodesOf = (nodes: readonly string[]): string =>
   nodes.length === 1 ? (nodes[0] ?? '') : `${nodes.length} nodes`;
@@ -160,7 +160,7 @@ export const ENGLISH: PageWords = {
   writes: 'Payments',
   arrivals: 'Received by gossip / push / sync',
   condition: 'Condition',
-  deed,
+  faultName,
   fact: wordFact,
   step: {
     steady: () => ({
@@ -225,7 +225,7 @@ export const ENGLISH: PageWords = {
         return 'payments no longer settle';
       case 'violation':
         return 'a check of the ledger failed; see Evidence';
-      case 'trouble':
+      case 'error':
         return detail.text;
     }
   },
@@ -248,14 +248,14 @@ function wordFact(fact: LogFact, figures: Figures): string {
         ? 'All nodes are in sync again'
         : `The nodes have ${fact.count} different states`;
     case 'begun':
-      return `Fault: ${deed(fact.deed)}`;
+      return `Fault: ${faultName(fact.request)}`;
     case 'ended':
-      return `Healed: ${deed(fact.deed)}`;
+      return `Healed: ${faultName(fact.request)}`;
     case 'proof': {
       const dropped = fact.dropped > 0 ? ` (${figures.count(fact.dropped)} dropped)` : '';
       return fact.proven
-        ? `Fault verified: ${deed(fact.deed)}${dropped}`
-        : `Fault not verified: ${deed(fact.deed)}`;
+        ? `Fault verified: ${faultName(fact.request)}${dropped}`
+        : `Fault not verified: ${faultName(fact.request)}`;
     }
     case 'recovered':
       return fact.after === 'fault'
@@ -273,7 +273,7 @@ function wordFact(fact: LogFact, figures: Figures): string {
         : `${fact.node} did not acknowledge ${fact.key}`;
     case 'tour':
       return `Tour, ${ENGLISH.step[fact.step]('').title}: ${ENGLISH.verdict[fact.state]}`;
-    case 'trouble':
+    case 'error':
       return `Lab error: ${fact.detail}`;
   }
 }

@@ -1,12 +1,12 @@
 /** The page in Brazilian Portuguese. */
-import type { CutLung, FaultDeed, LogFact } from '../room/model.ts';
+import type { CutLung, FaultRequest, LogFact } from '../room/model.ts';
 import type { Figures } from './format.ts';
-import { wordDeed } from './page-words.ts';
-import type { DeedWords, PageWords } from './page-words.ts';
+import { describeFault } from './page-words.ts';
+import type { FaultWords, PageWords } from './page-words.ts';
 
 const LUNGS: Readonly<Record<CutLung, string>> = { p2p: 'P2P', http: 'HTTP', both: 'P2P e HTTP' };
 
-const DEEDS: DeedWords = {
+const FAULT_WORDS: FaultWords = {
   everywhere: 'todos os nós',
   cut: (lung, nodes) => `Corte de ${LUNGS[lung]} · ${nodes}`,
   partition: (lung, groups) => `Partição${lung === 'both' ? '' : ` do ${LUNGS[lung]}`} · ${groups}`,
@@ -14,7 +14,7 @@ const DEEDS: DeedWords = {
   freeze: (node) => `${node} congelado`,
 };
 
-const deed = (one: FaultDeed): string => wordDeed(one, DEEDS);
+const faultName = (one: FaultRequest): string => describeFault(one, FAULT_WORDS);
 
 /** With the verb that agrees with their number. */
 const nodesDo = (nodes: readonly string[], one: string, many: string): string =>
@@ -168,7 +168,7 @@ export const PORTUGUESE: PageWords = {
   writes: 'Pagamentos',
   arrivals: 'Recebido por gossip / push / sync',
   condition: 'Condição',
-  deed,
+  faultName,
   fact: wordFact,
   step: {
     steady: () => ({
@@ -234,7 +234,7 @@ export const PORTUGUESE: PageWords = {
         return 'os pagamentos deixaram de ser liquidados';
       case 'violation':
         return 'uma verificação do livro-razão falhou; veja Evidências';
-      case 'trouble':
+      case 'error':
         return detail.text;
     }
   },
@@ -258,14 +258,14 @@ function wordFact(fact: LogFact, figures: Figures): string {
         ? 'Todos os nós estão de novo em sincronia'
         : `Os nós têm ${fact.count} estados diferentes`;
     case 'begun':
-      return `Falha: ${deed(fact.deed)}`;
+      return `Falha: ${faultName(fact.request)}`;
     case 'ended':
-      return `Falha desfeita: ${deed(fact.deed)}`;
+      return `Falha desfeita: ${faultName(fact.request)}`;
     case 'proof': {
       const dropped = fact.dropped > 0 ? ` (${figures.count(fact.dropped)} descartados)` : '';
       return fact.proven
-        ? `Falha comprovada: ${deed(fact.deed)}${dropped}`
-        : `Falha não comprovada: ${deed(fact.deed)}`;
+        ? `Falha comprovada: ${faultName(fact.request)}${dropped}`
+        : `Falha não comprovada: ${faultName(fact.request)}`;
     }
     case 'recovered':
       return fact.after === 'fault'
@@ -283,7 +283,7 @@ function wordFact(fact: LogFact, figures: Figures): string {
         : `${fact.node} não confirmou ${fact.key}`;
     case 'tour':
       return `Roteiro, ${PORTUGUESE.step[fact.step]('').title}: ${PORTUGUESE.verdict[fact.state]}`;
-    case 'trouble':
+    case 'error':
       return `Erro do laboratório: ${fact.detail}`;
   }
 }

@@ -2,7 +2,7 @@
 import type {
   Attempt,
   CutLung,
-  FaultDeed,
+  FaultRequest,
   LogFact,
   StepDetail,
   StepState,
@@ -93,7 +93,7 @@ export interface PageWords {
   readonly writes: string;
   readonly arrivals: string;
   readonly condition: string;
-  readonly deed: (deed: FaultDeed) => string;
+  readonly faultName: (request: FaultRequest) => string;
   readonly fact: (fact: LogFact, figures: Figures) => string;
   readonly step: Readonly<Record<TourStepName, (node: string) => StepWords>>;
   readonly verdict: Readonly<Record<StepState, string>>;
@@ -144,7 +144,7 @@ interface NodeWords {
 }
 
 /** One sentence per kind of fault; each language provides its own. */
-export interface DeedWords {
+export interface FaultWords {
   readonly everywhere: string;
   readonly cut: (lung: CutLung, nodes: string) => string;
   readonly partition: (lung: CutLung, groups: string) => string;
@@ -152,15 +152,15 @@ export interface DeedWords {
   readonly freeze: (node: string) => string;
 }
 
-export function wordDeed(deed: FaultDeed, words: DeedWords): string {
-  switch (deed.kind) {
+export function describeFault(request: FaultRequest, words: FaultWords): string {
+  switch (request.kind) {
     case 'cut':
-      return words.cut(deed.lung, deed.everywhere ? words.everywhere : deed.nodes.join(', '));
+      return words.cut(request.lung, request.everywhere ? words.everywhere : request.nodes.join(', '));
     case 'partition':
-      return words.partition(deed.lung, deed.groups.map((group) => group.join(', ')).join(' | '));
+      return words.partition(request.lung, request.groups.map((group) => group.join(', ')).join(' | '));
     case 'kill':
-      return words.kill(deed.node);
+      return words.kill(request.node);
     case 'freeze':
-      return words.freeze(deed.node);
+      return words.freeze(request.node);
   }
 }

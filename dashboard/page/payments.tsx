@@ -12,7 +12,7 @@ export function PaymentsView() {
   const witness = books?.sites[chosen];
   if (books === null || witness === undefined) return <p class="quiet">{words.connecting}</p>;
   const { ledger } = words;
-  const cut = faultsInForce(view).find(({ deed }) => deed.kind === 'partition');
+  const cut = faultsInForce(view).find(({ request }) => request.kind === 'partition');
   const [near, far] = books.layout.sides;
   const toggleCut = (): void =>
     void act(

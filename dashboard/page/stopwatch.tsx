@@ -70,8 +70,8 @@ export function Stopwatch() {
   function whatOf(recovery: Recovery): string {
     const fault = view.faults.find(({ id }) => id === recovery.fault);
     if (fault === undefined) return '';
-    const deed = words.deed(fault.deed);
-    return recovery.after === 'fault' ? words.recoveredFrom(deed) : words.afterHeal(deed);
+    const name = words.faultName(fault.request);
+    return recovery.after === 'fault' ? words.recoveredFrom(name) : words.afterHeal(name);
   }
 }
 

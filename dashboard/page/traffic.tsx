@@ -104,12 +104,12 @@ function Bands(props: {
         if (right <= left) return null;
         const room = right - left;
         return (
-          <g key={fault.id} class={`band band-${fault.deed.kind}`}>
+          <g key={fault.id} class={`band band-${fault.request.kind}`}>
             <rect x={left} y={TOP} width={room} height={height - TOP - BOTTOM} />
             <line x1={left} x2={left} y1={TOP} y2={height - BOTTOM} />
             {room > 60 && (
               <text x={left + 4} y={TOP - 4}>
-                {short(words.deed(fault.deed), Math.floor(room / 6))}
+                {short(words.faultName(fault.request), Math.floor(room / 6))}
               </text>
             )}
           </g>

@@ -18,7 +18,7 @@ export interface RoomView {
   /** oldest first, at most `LOG_LINES_MAX` */
   readonly log: readonly LogLine[];
   /** number of lines so far, which is the id of the newest one */
-  readonly told: number;
+  readonly lastLogId: number;
   readonly tour: TourView | null;
   readonly books: Books | null;
   readonly twice: SpendTwice | null;
@@ -35,7 +35,7 @@ export interface TrafficSecond {
 /** The lungs that a fault cuts. */
 export type CutLung = 'p2p' | 'http' | 'both';
 
-export type FaultDeed =
+export type FaultRequest =
   | {
       readonly kind: 'cut';
       readonly nodes: readonly string[];
@@ -49,7 +49,7 @@ export type FaultDeed =
 
 export interface FaultView {
   readonly id: number;
-  readonly deed: FaultDeed;
+  readonly request: FaultRequest;
   /** the mechanism, for engineers */
   readonly means: string;
   readonly from: number;
@@ -83,10 +83,10 @@ export type LogFact =
     }
   | { readonly type: 'reach'; readonly node: string; readonly reach: 'up' | 'down' }
   | { readonly type: 'states'; readonly count: number }
-  | { readonly type: 'begun' | 'ended'; readonly deed: FaultDeed }
+  | { readonly type: 'begun' | 'ended'; readonly request: FaultRequest }
   | {
       readonly type: 'proof';
-      readonly deed: FaultDeed;
+      readonly request: FaultRequest;
       readonly proven: boolean;
       readonly dropped: number;
     }
@@ -107,7 +107,7 @@ export type LogFact =
       readonly state: StepState;
       readonly tookMs: number | null;
     }
-  | { readonly type: 'trouble'; readonly detail: string };
+  | { readonly type: 'error'; readonly detail: string };
 
 export interface LogLine {
   readonly id: number;
@@ -136,7 +136,7 @@ export type StepDetail =
   | { readonly type: 'failed-requests'; readonly count: number }
   | { readonly type: 'stalled' }
   | { readonly type: 'violation' }
-  | { readonly type: 'trouble'; readonly text: string };
+  | { readonly type: 'error'; readonly text: string };
 
 export interface TourView {
   readonly running: boolean;

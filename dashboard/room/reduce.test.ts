@@ -76,7 +76,7 @@ describe('the control room', () => {
   it('keeps traffic and log bounded, the newest last', () => {
     const events = Array.from({ length: TRAFFIC_SECONDS + LOG_LINES_MAX }, (_, second): RoomEvent[] => [
       write(second * 1000),
-      { type: 'fact', at: second, fact: { type: 'trouble', detail: String(second) } },
+      { type: 'fact', at: second, fact: { type: 'error', detail: String(second) } },
     ]);
     const room = after(0, [...upWith({ n1: A }), ...events.flat()]);
     expect(room.traffic).toHaveLength(TRAFFIC_SECONDS);
@@ -217,6 +217,6 @@ function write(at: number): RoomEvent {
 }
 
 function fault(id: number): FaultView {
-  const deed = { kind: 'cut', nodes: ['n1'], everywhere: false, lung: 'p2p' } as const;
-  return { id, deed, means: '', from: 1000, until: null, proven: null, dropped: 0 };
+  const request = { kind: 'cut', nodes: ['n1'], everywhere: false, lung: 'p2p' } as const;
+  return { id, request, means: '', from: 1000, until: null, proven: null, dropped: 0 };
 }

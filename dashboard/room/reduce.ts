@@ -25,7 +25,7 @@ export function emptyRoom(startedAt: number, backend: RoomView['backend']): Room
     faults: [],
     recoveries: [],
     log: [],
-    told: 0,
+    lastLogId: 0,
     tour: null,
     books: null,
     twice: null,
@@ -37,7 +37,7 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
   switch (event.type) {
     case 'begun': {
       const faults = [...room.faults, event.fault].slice(-FAULTS_MAX);
-      return told({ ...room, faults }, event.at, { type: 'begun', deed: event.fault.deed });
+      return logged({ ...room, faults }, event.at, { type: 'begun', request: event.fault.request });
     }
     case 'proof':
       return proven(room, event);
@@ -54,7 +54,7 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
     case 'conflict':
       return { ...room, conflict: event.conflict };
     case 'fact':
-      return told(room, event.at, event.fact);
+      return logged(room, event.at, event.fact);
     case 'write':
       return {
         ...room,
@@ -65,7 +65,7 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       const before = room.cluster.nodes.find(({ name }) => name === event.node);
       const next = { ...room, cluster: reduce(room.cluster, event) };
       if (before === undefined || before.reach === event.reach || before.reach === 'unknown') return next;
-      return told(next, event.at, { type: 'reach', node: event.node, reach: event.reach });
+      return logged(next, event.at, { type: 'reach', node: event.node, reach: event.reach });
     }
     case 'lattice': {
       const cluster = reduce(room.cluster, event);
@@ -96,14 +96,19 @@ function proven(room: RoomView, event: Extract<RoomEvent, { readonly type: 'proo
   const faults = room.faults.map((one) => (one === fault ? { ...one, proven: holds, dropped } : one));
   // Evidence is collected repeatedly while a fault lasts, but logged once.
   if (fault.proven === holds) return { ...room, faults };
-  return told({ ...room, faults }, event.at, { type: 'proof', deed: fault.deed, proven: holds, dropped });
+  return logged({ ...room, faults }, event.at, {
+    type: 'proof',
+    request: fault.request,
+    proven: holds,
+    dropped,
+  });
 }
 
 function ended(room: RoomView, id: number, at: number): RoomView {
   const fault = room.faults.find((one) => one.id === id && one.until === null);
   if (fault === undefined) return room;
   const faults = room.faults.map((one) => (one === fault ? { ...one, until: at } : one));
-  return told({ ...room, faults }, at, { type: 'ended', deed: fault.deed });
+  return logged({ ...room, faults }, at, { type: 'ended', request: fault.request });
 }
 
 function recovered(room: RoomView, recovery: Recovery, at: number): RoomView {
@@ -111,7 +116,7 @@ function recovered(room: RoomView, recovery: Recovery, at: number): RoomView {
   const next = { ...room, recoveries: [...others, recovery].slice(-RECOVERIES_MAX) };
   if (recovery.until === null) return next;
   const tookMs = recovery.until - recovery.from;
-  return told(next, at, { type: 'recovered', after: recovery.after, tookMs });
+  return logged(next, at, { type: 'recovered', after: recovery.after, tookMs });
 }
 
 function lastEventOf(cluster: RoomView['cluster'], name: string): number | null {
@@ -134,7 +139,7 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
       if (LEDGER_HEARTBEAT.test(event.key)) return room;
       return room.log.some(({ fact }) => fact.type === 'conflict' && fact.key === event.key)
         ? room
-        : told(room, at, { type: 'conflict', key: event.key, siblings: event.siblings });
+        : logged(room, at, { type: 'conflict', key: event.key, siblings: event.siblings });
     case 'lung':
     case 'forced':
     case 'peer':
@@ -164,7 +169,7 @@ function switched(room: RoomView, at: number, node: string, from: SyncMode, to: 
   const last = room.log.findLast(({ fact }) => fact.type === 'mode');
   const isSame = last?.fact.type === 'mode' && last.fact.from === from && last.fact.to === to;
   if (!isSame || at - last.at > SAME_SWITCH_MS || last.fact.type !== 'mode' || last.fact.nodes.includes(node))
-    return told(room, at, { type: 'mode', nodes: [node], from, to });
+    return logged(room, at, { type: 'mode', nodes: [node], from, to });
   const fact = { ...last.fact, nodes: [...last.fact.nodes, node] };
   return { ...room, log: room.log.map((line) => (line === last ? { ...line, fact } : line)) };
 }
@@ -173,7 +178,7 @@ function switched(room: RoomView, at: number, node: string, from: SyncMode, to: 
 function reconciled(room: RoomView, at: number, node: string, records: number): RoomView {
   const last = room.log.findLast(({ fact }) => fact.type === 'reconciled');
   if (last?.fact.type !== 'reconciled' || at - last.at > SAME_RECONCILIATION_MS)
-    return told(room, at, { type: 'reconciled', nodes: [node], records });
+    return logged(room, at, { type: 'reconciled', nodes: [node], records });
   const sum: LogFact = {
     type: 'reconciled',
     nodes: [...new Set([...last.fact.nodes, node])],
@@ -187,14 +192,14 @@ function statesCounted(room: RoomView): RoomView {
   const count = groupsOf(room.cluster).length;
   const before = room.log.findLast(({ fact }) => fact.type === 'states')?.fact;
   const known = before?.type === 'states' ? before.count : 1;
-  return count === 0 || count === known ? room : told(room, room.cluster.now, { type: 'states', count });
+  return count === 0 || count === known ? room : logged(room, room.cluster.now, { type: 'states', count });
 }
 
 /** Sorts by time, because events may arrive late. */
-function told(room: RoomView, at: number, fact: LogFact): RoomView {
-  const line: LogLine = { id: room.told + 1, at, fact };
+function logged(room: RoomView, at: number, fact: LogFact): RoomView {
+  const line: LogLine = { id: room.lastLogId + 1, at, fact };
   const later = room.log.findLastIndex((one) => one.at <= at) + 1;
-  return { ...room, told: line.id, log: room.log.toSpliced(later, 0, line).slice(-LOG_LINES_MAX) };
+  return { ...room, lastLogId: line.id, log: room.log.toSpliced(later, 0, line).slice(-LOG_LINES_MAX) };
 }
 
 /** Seconds without an answer count as zero, so that an outage is visible. */

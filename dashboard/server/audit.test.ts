@@ -24,7 +24,7 @@ it.each<[string, Planted, object]>([
   ],
   [
     'takes a timeout of a repeated id for no outcome',
-    { also: (tally) => tally.told(PAID, 'unknown') },
+    { also: (tally) => tally.record(PAID, 'unknown') },
     { verdict: 'pass' },
   ],
   ['finds a lost transfer', { recorded: [] }, { verdict: 'fail', compared: { lost: ['north.1'] } }],
@@ -36,7 +36,7 @@ it.each<[string, Planted, object]>([
   ['finds a share below zero', { share: -1 }, { verdict: 'fail', tally: { lowest: -1 } }],
   [
     'finds an id with two outcomes',
-    { also: (tally) => tally.told(PAID, 'no-funds') },
+    { also: (tally) => tally.record(PAID, 'no-funds') },
     { verdict: 'fail', tally: { twoOutcomes: 1 } },
   ],
   ['fails if money was spent twice', { also: (tally) => tally.spentTwice() }, { verdict: 'fail' }],
@@ -44,12 +44,12 @@ it.each<[string, Planted, object]>([
   ['does not pass while the sites differ', { moved: [5, 0] }, { verdict: 'inconclusive' }],
   [
     'does not pass while an id is pending',
-    { also: (tally) => tally.told({ ...PAID, id: 'north.2' }, 'pending') },
+    { also: (tally) => tally.record({ ...PAID, id: 'north.2' }, 'pending') },
     { verdict: 'inconclusive', tally: { pending: 1 } },
   ],
 ])('%s', async (_, planted, expected) => {
   const tally = new Tally();
-  tally.told(PAID, 'settled');
+  tally.record(PAID, 'settled');
   planted.also?.(tally);
   expect(await auditLedger(standIn(planted), { tally, whileQuiet: (work) => work() }, 0)).toMatchObject(
     expected,

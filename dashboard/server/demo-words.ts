@@ -12,6 +12,7 @@ export interface DemoWords {
   readonly open: (url: string) => string;
   readonly tooFewNodes: string;
   readonly ledger: (directory: string) => string;
+  readonly history: (file: string) => string;
   readonly stopping: string;
   readonly stopped: string;
   readonly leftover: (what: string) => string;
@@ -47,6 +48,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     tooFewNodes: 'The control room needs at least 4 nodes: its ledger has two sites of two nodes each.',
     ledger: (directory) =>
       `The ledger (ledger/README.md) has its token and genesis.json in ${directory}. Its sites:`,
+    history: (file) => `The history of the faults goes to ${file}`,
     stopping: 'Stopping',
     stopped: 'Stopped; nothing left behind.',
     leftover: (what) => `left behind: ${what}`,
@@ -81,6 +83,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       'A sala de controle precisa de pelo menos 4 nós: seu livro-razão tem dois sites de dois nós.',
     ledger: (directory) =>
       `O livro-razão (ledger/README.md) tem token e genesis.json em ${directory}. Seus sites:`,
+    history: (file) => `O histórico das falhas vai para ${file}`,
     stopping: 'Parando',
     stopped: 'Parado; nada ficou para trás.',
     leftover: (what) => `ficou para trás: ${what}`,

@@ -7,13 +7,12 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { RoomEvent, RoomView } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
-import type { StateResponse } from '../../node/http/schemas.ts';
+import type { Op } from '../../chaos/core/history/op.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { Clients } from './clients.ts';
 import { auditLedger } from './audit.ts';
-import type { Audit } from './audit.ts';
-import type { KeptEvidence } from './harm.ts';
+import type { FaultEvidence } from './faults.ts';
 import type { Payers } from './payers.ts';
 
 /** The payers wait while the sites come to agree. A fault may prevent that, so the audit does not wait then. */
@@ -26,37 +25,12 @@ export interface EvidenceSources {
   readonly payers: Payers;
   readonly view: RoomView;
   readonly facts: readonly RoomEvent[];
-  readonly faults: readonly KeptEvidence[];
+  readonly faults: ReadonlyMap<number, FaultEvidence>;
+  readonly history: readonly Op[];
 }
 
-interface SessionEvidence {
-  readonly schema: 'aethel-room-evidence/2';
-  readonly writtenAt: string;
-  readonly startedAt: string;
-  readonly run: string;
-  readonly backend: RoomView['backend'];
-  readonly nodes: readonly {
-    readonly name: string;
-    /** null: it does not run */
-    readonly url: string | null;
-    readonly state: string;
-    /** null: the node returned no signed root */
-    readonly root: StateResponse | null;
-  }[];
-  readonly writes: RoomView['cluster']['writes'];
-  readonly faults: readonly (RoomView['faults'][number] & { readonly evidence: readonly KeptEvidence[] })[];
-  readonly recoveries: RoomView['recoveries'];
-  readonly tour: RoomView['tour'];
-  /** has the public keys that check the receipts */
-  readonly genesis: unknown;
-  readonly audit: Audit;
-  readonly twice: RoomView['twice'];
-  readonly conflict: RoomView['conflict'];
-  readonly traffic: RoomView['traffic'];
-  readonly events: readonly RoomEvent[];
-}
-
-export async function gatherEvidence(sources: EvidenceSources): Promise<SessionEvidence> {
+/** A node's `url` is null if it does not run, and its `root` is null if it returned no signed root. */
+export async function gatherEvidence(sources: EvidenceSources): Promise<object> {
   const { cluster, clients, ledger, payers, view } = sources;
   const up = cluster.nodes.filter(({ state }) => state === 'running');
   const [roots, audit] = await Promise.all([
@@ -73,7 +47,7 @@ export async function gatherEvidence(sources: EvidenceSources): Promise<SessionE
     auditLedger(ledger, payers, AUDIT_BUDGET_MS[faultsInForce(view).length > 0 ? 'underFaults' : 'healed']),
   ]);
   return {
-    schema: 'aethel-room-evidence/2',
+    schema: 'aethel-room-evidence/3',
     writtenAt: new Date().toISOString(),
     startedAt: new Date(view.cluster.startedAt).toISOString(),
     run: cluster.runId,
@@ -85,17 +59,16 @@ export async function gatherEvidence(sources: EvidenceSources): Promise<SessionE
       root: roots[index] ?? null,
     })),
     writes: view.cluster.writes,
-    faults: view.faults.map((fault) => ({
-      ...fault,
-      evidence: sources.faults.filter((kept) => kept.fault === fault.id),
-    })),
+    faults: view.faults.map((fault) => ({ ...fault, evidence: sources.faults.get(fault.id) ?? {} })),
     recoveries: view.recoveries,
     tour: view.tour,
+    // It has the public keys that check the receipts.
     genesis: JSON.parse(await readFile(path.join(ledger.directory, 'genesis.json'), 'utf8')),
     audit,
     twice: view.twice,
     conflict: view.conflict,
     traffic: view.traffic,
     events: sources.facts,
+    history: sources.history,
   };
 }

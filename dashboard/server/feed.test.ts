@@ -94,7 +94,7 @@ function room(options: FeedOptions = {}): {
   let view = emptyRoom(0, 'processes');
   const feed = new Feed(() => view, { gatherMs: 1_000_000, ...options });
   const say = (detail: string): void => {
-    const event: RoomEvent = { type: 'fact', at: 0, fact: { type: 'trouble', detail } };
+    const event: RoomEvent = { type: 'fact', at: 0, fact: { type: 'error', detail } };
     view = reduceRoom(view, event);
     feed.append(event);
   };
@@ -150,7 +150,7 @@ class Page implements Listener {
         name === 'snapshot'
           ? (parsed as RoomView).log.map(({ fact }) => fact)
           : (parsed as readonly Extract<RoomEvent, { type: 'fact' }>[]).map(({ fact }) => fact);
-      for (const fact of facts) if (fact.type === 'trouble') details.push(fact.detail);
+      for (const fact of facts) if (fact.type === 'error') details.push(fact.detail);
     }
     return details;
   }

@@ -11,10 +11,10 @@ const LOOK_EVERY_MS = 10_000;
 /** Fifty nodes took 10 s each on two cores. */
 const BUDGET_PER_NODE_MS = 30_000;
 
-/** Returns when all nodes are linked, or the budget is used up. @param tell gets the number of linked nodes */
+/** Returns when all nodes are linked, or the budget is used up. @param progress gets the number of linked nodes */
 export async function gather(
   cluster: Cluster,
-  tell: (linked: number) => void,
+  progress: (linked: number) => void,
   signal: AbortSignal,
 ): Promise<void> {
   const { nodes } = cluster;
@@ -23,7 +23,7 @@ export async function gather(
     const asked = nodes.map((node) => clients.to(node).status());
     const statuses = await Promise.all(asked.map((status) => status.catch(() => null)));
     const linked = statuses.filter((status) => status !== null && isLinkedWithAll(status, nodes.length));
-    tell(linked.length);
+    progress(linked.length);
     return linked.length === nodes.length;
   };
   // Closing the clients cancels the requests in flight.

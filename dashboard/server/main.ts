@@ -92,12 +92,12 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
 /** @param page null: plays the tour. @returns the exit code; a page gives no verdict, so closing it is a success */
 function useRoom(cluster: Cluster, page: PageFiles | null, args: Run, signal: AbortSignal): Promise<number> {
   const { zones, port, allowedHosts, language } = args;
-  const site = { cluster, zones, words: DEMO_WORDS[language], print };
-  return withLedger(site, signal, async (modules) => {
+  const setup = { cluster, zones, words: DEMO_WORDS[language], print };
+  return withLedger(setup, signal, async (modules) => {
     if (page === null) return EXIT[await playTour(modules, { language, print }, signal)];
     // With compose, the demo runs in a container itself, and its port is published on the host's 127.0.0.1.
     const host = args.cluster === 'compose' ? '0.0.0.0' : '127.0.0.1';
-    await openRoom(modules, { ...site, page, port, host, allowedHosts }, signal);
+    await openRoom(modules, { ...setup, page, port, host, allowedHosts }, signal);
     return EXIT.pass;
   });
 }

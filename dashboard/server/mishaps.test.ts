@@ -1,9 +1,11 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
 import type { RoomEvent, TourStepName } from '../room/model.ts';
 import { emptyRoom, faultsInForce } from '../room/reduce.ts';
+import { FAULT } from '../../chaos/core/history/events.ts';
+import { History } from '../../chaos/core/history/history.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import type { FaultSpec } from '../../chaos/faults/registry.ts';
-import { Harm } from './harm.ts';
+import { Faults } from './faults.ts';
 import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
 import type { RoomModules } from './room.ts';
@@ -50,21 +52,48 @@ describe('the room', () => {
     await room.execute({ do: 'freeze', node: 'node2' });
     stuck.add('kill');
     await expect(room.execute({ do: 'heal-all' })).rejects.toThrow('kill is stuck');
-    expect(faultsInForce(room.view).map(({ deed }) => deed.kind)).toEqual(['kill']);
+    expect(faultsInForce(room.view).map(({ request }) => request.kind)).toEqual(['kill']);
     stuck.clear();
     await room.execute({ do: 'heal-all' });
     expect(faultsInForce(room.view)).toEqual([]);
+  });
+
+  it('keeps its faults and accepts new ones after a node did not restart, and records what happened', async () => {
+    const { modules, cluster, stuck, phases } = standIns();
+    const room = new Room(modules, () => undefined);
+    await room.execute({ do: 'kill', node: 'node1' });
+    await room.execute({ do: 'freeze', node: 'node2' });
+    stuck.add('kill');
+    await expect(room.execute({ do: 'restart', node: 'node1' })).rejects.toThrow('kill is stuck');
+    await room.execute({ do: 'freeze', node: 'node3' });
+    expect(cluster.nodes.map(({ state }) => state)).toEqual(['stopped', 'frozen', 'frozen']);
+    expect(phases).not.toContain('1 lifted');
+    stuck.clear();
+    await room.execute({ do: 'restart', node: 'node1' });
+    expect(phases.slice(-2)).toEqual(['1 lifted', '1 gone']);
+  });
+
+  it('says why a fault did not begin, and does not show it', async () => {
+    const { modules, failing } = standIns();
+    const room = new Room(modules, () => undefined);
+    failing.add('kill');
+    await expect(room.execute({ do: 'kill', node: 'node1' })).rejects.toThrow('kill has failed');
+    await room.execute({ do: 'freeze', node: 'node2' });
+    expect(faultsInForce(room.view).map(({ request }) => request.kind)).toEqual(['freeze']);
   });
 });
 
 describe('a path between two nodes', () => {
   it('may change its lung at a third node, as long as that one runs', async () => {
-    const harm = new Harm(standIns().cluster, { apply: () => undefined, disturbed: () => undefined });
-    await harm.begin(harm.cutOf(['node1'], 'p2p'));
-    await harm.begin(harm.cutOf(['node3'], 'http'));
-    expect(harm.leavesPath('node1', 'node3')).toBe(true);
-    await harm.begin({ kind: 'kill', node: 'node2' });
-    expect(harm.leavesPath('node1', 'node3')).toBe(false);
+    const faults = new Faults(standIns().cluster, new History(null), {
+      apply: () => undefined,
+      changed: () => undefined,
+    });
+    await faults.cut(['node1'], 'p2p');
+    await faults.cut(['node3'], 'http');
+    expect(faults.leavesPath('node1', 'node3')).toBe(true);
+    await faults.inject({ kind: 'kill', node: 'node2' });
+    expect(faults.leavesPath('node1', 'node3')).toBe(false);
   });
 });
 
@@ -99,7 +128,10 @@ describe('the tour', () => {
   });
 });
 
-/** Three nodes that never answer. A fault only sets their state; one whose kind is in `stuck` cannot be lifted. */
+/**
+ * Three nodes that never answer. A fault only sets their state. One whose kind is in `failing` cannot be injected, and
+ * one whose kind is in `stuck` cannot be lifted.
+ */
 function standIns() {
   const nodes = ['node1', 'node2', 'node3'].map((name) => ({
     name,
@@ -107,15 +139,17 @@ function standIns() {
     url: 'http://127.0.0.1:1',
   }));
   const stuck = new Set<FaultSpec['kind']>();
+  const failing = new Set<FaultSpec['kind']>();
   const fault = (spec: FaultSpec) => {
     const set = (state: string): void => {
       if (spec.kind !== 'kill' && spec.kind !== 'freeze') return;
       for (const node of nodes) if (spec.nodes.includes(node.name)) node.state = state;
     };
-    const evidence = async () => ({ ok: true, dropped: 0 });
+    const evidence = async () => ({ ok: true, checks: [], dropped: 0 });
     const inject = async () => {
+      if (failing.has(spec.kind)) throw new Error(`${spec.kind} has failed`);
       set(spec.kind === 'kill' ? 'stopped' : 'frozen');
-      return { beganAt: 0 };
+      return { beganAt: 0, completeAt: 0 };
     };
     const lift = async () => {
       if (stuck.has(spec.kind)) throw new Error(`${spec.kind} is stuck`);
@@ -125,7 +159,10 @@ function standIns() {
     return { inject, evidence, lift, heal: () => lift().then(evidence) };
   };
   const cluster = { backend: 'processes', nodes, supports: () => null, fault } as unknown as Cluster;
-  return { cluster, stuck, modules: { cluster, layout: LAYOUT } as RoomModules };
+  const history = new History(null);
+  const phases: string[] = [];
+  history.listen((op) => FAULT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
+  return { cluster, stuck, failing, phases, modules: { cluster, layout: LAYOUT, history } as RoomModules };
 }
 
 /** A tour that never waits. Every recovery is over at once, and every audit finds nothing wrong. */
@@ -144,9 +181,9 @@ function tourOn(
     view = { ...view, tour: event.tour };
     for (const { name, state } of event.tour.steps) if (state === 'announced') whenAnnounced[name]?.();
   };
-  const harm = new Harm(cluster, {
+  const faults = new Faults(cluster, new History(null), {
     apply,
-    disturbed: ({ id }, after, from) => {
+    changed: ({ id }, after, from) => {
       view = { ...view, recoveries: [...view.recoveries, { id, fault: id, after, from, until: from }] };
     },
   });
@@ -160,7 +197,7 @@ function tourOn(
       spendTwice: () => undefined,
     },
     audit: async () => ({ verdict: 'pass', compared: { settled } }),
-    harm,
+    faults,
     recoveries: { of: () => 'over' },
     view: () => view,
     apply,

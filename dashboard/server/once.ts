@@ -27,7 +27,7 @@ export async function playTour(
   const ended = new AbortController();
   let steps: readonly TourStep[] = [];
   const follow = (event: RoomEvent): void => {
-    if (event.type === 'fact' && event.fact.type === 'trouble')
+    if (event.type === 'fact' && event.fact.type === 'error')
       print(words.fact(event.fact, figuresOf(language)));
     if (event.type !== 'tour') return;
     const changed = event.tour.steps.filter(({ state }, i) => state !== steps[i]?.state);

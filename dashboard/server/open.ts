@@ -3,16 +3,20 @@ import { randomBytes } from 'node:crypto';
 import type { PageFiles } from '../build.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Death } from '../../chaos/core/cluster.ts';
+import { LAB } from '../../chaos/core/history/events.ts';
+import { History } from '../../chaos/core/history/history.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { DemoWords } from './demo-words.ts';
 import { Feed } from './feed.ts';
+import { recordHistory } from './history-file.ts';
 import { layoutOf, LEDGER_NODES_MIN } from './layout.ts';
 import { ISSUED } from './payers.ts';
 import { Room } from './room.ts';
 import type { RoomModules } from './room.ts';
 import { listenOn, roomApp } from './server.ts';
 
-export interface RoomSite {
+export interface RoomSetup {
   readonly cluster: Cluster;
   /** the zone of each node; empty: no zones */
   readonly zones: readonly string[];
@@ -20,7 +24,7 @@ export interface RoomSite {
   readonly print: (line: string) => void;
 }
 
-export interface PageOptions extends Pick<RoomSite, 'words' | 'print'> {
+export interface PageOptions extends Pick<RoomSetup, 'words' | 'print'> {
   readonly page: PageFiles;
   /** null: the usual one, or one of the next that is free */
   readonly port: number | null;
@@ -33,38 +37,46 @@ export interface PageOptions extends Pick<RoomSite, 'words' | 'print'> {
 const PORT = 7000;
 const PORTS_TRIED = 20;
 
-/** Runs a ledger on the cluster until `use` ends. */
+/** Begins the session's history, and runs a ledger on the cluster until `use` ends. */
 export async function withLedger<T>(
-  site: RoomSite,
+  setup: RoomSetup,
   signal: AbortSignal,
   use: (modules: RoomModules) => Promise<T>,
 ): Promise<T> {
-  const { cluster, zones, words, print } = site;
+  const { cluster, zones, words, print } = setup;
   if (cluster.nodes.length < LEDGER_NODES_MIN) throw new Error(words.tooFewNodes);
-  const layout = layoutOf(
-    cluster.nodes.map(({ name }) => name),
-    zones,
-  );
+  const { runId, backend } = cluster;
+  const nodes = cluster.nodes.map(({ name }) => name);
+  const layout = layoutOf(nodes, zones);
+  const history = new History(null);
+  const failed = (error: unknown): void => print(words.broken(errorMessage(error)));
+  print(words.history(recordHistory(history, `chaos-results/${runId}`, failed)));
+  history.add(LAB.run.op({ version: 2, runId, scenario: 'control-room', backend, seed: 0, nodes }), 0);
   const died = ({ node, said }: Death): void => print(words.broken(`${node}: ${said}`));
   const ledger = await Ledger.start({ cluster, sites: layout.sites, issued: ISSUED, signal, died });
   try {
-    return await use({ cluster, ledger, layout });
+    return await use({ cluster, ledger, layout, history });
   } finally {
     await ledger.close();
   }
 }
 
 /** Serves the page. Resolves after the signal. Throws if no port is free. */
-export async function openRoom(modules: RoomModules, site: PageOptions, signal: AbortSignal): Promise<void> {
-  const { page, words, print } = site;
+export async function openRoom(
+  modules: RoomModules,
+  options: PageOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { page, words, print } = options;
   const token = randomBytes(24).toString('base64url');
   const feed: Feed = new Feed(() => room.view);
   const room = new Room(modules, (event) => feed.append(event));
-  const app = roomApp({ page, feed, desk: room }, { token, hosts: site.allowedHosts });
-  const ports = site.port === null ? Array.from({ length: PORTS_TRIED }, (_, i) => PORT + i) : [site.port];
-  const server = await listenOn(app, site.host, ports);
+  const app = roomApp({ page, feed, handlers: room }, { token, hosts: options.allowedHosts });
+  const ports =
+    options.port === null ? Array.from({ length: PORTS_TRIED }, (_, i) => PORT + i) : [options.port];
+  const server = await listenOn(app, options.host, ports);
   try {
-    if (site.port === null && server.port !== PORT) print(words.portTaken(PORT, server.port));
+    if (options.port === null && server.port !== PORT) print(words.portTaken(PORT, server.port));
     print(words.open(`http://127.0.0.1:${server.port}`));
     const { directory, processes } = modules.ledger;
     print(words.ledger(directory));

@@ -170,7 +170,7 @@ export class Payers {
     this.#lastDecided = null;
     if (transfer === null) return;
     const other = this.#modules.ledger.processes.find(({ site }) => !transfer.id.startsWith(`${site}.`));
-    void other?.pay(transfer, 0).then(({ outcome }) => this.tally.told(transfer, outcome));
+    void other?.pay(transfer, 0).then(({ outcome }) => this.tally.record(transfer, outcome));
   }
 
   #transfer({ site }: LedgerProcess, from: string, to: string, amount: number): Transfer {
@@ -185,10 +185,10 @@ export class Payers {
     const counts = this.#countsOf(site.site);
     const node = layout.sites[site.site]?.[0] ?? '';
     counts.pending += 1;
-    this.tally.told(transfer, 'pending');
+    this.tally.record(transfer, 'pending');
     for (let repeats = 0; !signal.aborted; repeats += 1) {
       const answer = await site.pay(transfer, Math.max(LATE_MS, answerTimeoutMs(this.#nodes)));
-      this.tally.told(transfer, answer.outcome);
+      this.tally.record(transfer, answer.outcome);
       if (answer.outcome === 'pending' || answer.outcome === 'unknown') {
         if (repeats === 0) apply({ type: 'write', at: Date.now(), node, outcome: 'failed' });
         await pause(REPEAT_AFTER_MS, signal);

@@ -3,7 +3,7 @@
  * One write is made on each side of the fault. A partition ends only when it is healed, so its recovery takes at least
  * that long.
  */
-import type { FaultDeed, FaultView, Recovery, RoomEvent } from '../room/model.ts';
+import type { FaultRequest, FaultView, Recovery, RoomEvent } from '../room/model.ts';
 import type { ClusterNode } from '../../chaos/core/cluster.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Clients } from './clients.ts';
@@ -14,9 +14,9 @@ const LOOK_EVERY_MS = 50;
 
 interface Running {
   readonly recovery: Recovery;
-  readonly struck: readonly string[];
+  readonly affected: readonly string[];
   /** keys acknowledged after the fault or its end, by the side on which they were written */
-  readonly probes: Map<'struck' | 'spared', string>;
+  readonly probes: Map<'affected' | 'unaffected', string>;
   tries: number;
 }
 
@@ -36,7 +36,12 @@ export class Recoveries {
   begin(fault: FaultView, after: Recovery['after'], from: number): void {
     this.#lastId += 1;
     const recovery: Recovery = { id: this.#lastId, fault: fault.id, after, from, until: null };
-    this.#running.set(recovery.id, { recovery, struck: struckBy(fault.deed), probes: new Map(), tries: 0 });
+    this.#running.set(recovery.id, {
+      recovery,
+      affected: affectedBy(fault.request),
+      probes: new Map(),
+      tries: 0,
+    });
     this.#apply({ type: 'recovery', at: from, recovery });
   }
 
@@ -80,8 +85,8 @@ export class Recoveries {
   /** Writes once on each side that has a running node. Tries again with another key until a write is acknowledged. */
   async #write(running: Running, up: readonly ClusterNode[]): Promise<void> {
     const sides = [
-      ['struck', up.find(({ name }) => running.struck.includes(name))],
-      ['spared', up.find(({ name }) => !running.struck.includes(name))],
+      ['affected', up.find(({ name }) => running.affected.includes(name))],
+      ['unaffected', up.find(({ name }) => !running.affected.includes(name))],
     ] as const;
     await Promise.all(
       sides.map(async ([side, node]) => {
@@ -95,14 +100,14 @@ export class Recoveries {
   }
 }
 
-function struckBy(deed: FaultDeed): readonly string[] {
-  switch (deed.kind) {
+function affectedBy(request: FaultRequest): readonly string[] {
+  switch (request.kind) {
     case 'cut':
-      return deed.nodes;
+      return request.nodes;
     case 'partition':
-      return deed.groups[0] ?? [];
+      return request.groups[0] ?? [];
     case 'kill':
     case 'freeze':
-      return [deed.node];
+      return [request.node];
   }
 }

@@ -1,11 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import type { RoomEvent } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
+import { History } from '../../chaos/core/history/history.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import { openCluster } from '../../chaos/lattice/cluster/open.ts';
 import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { Audit } from './audit.ts';
+import type { FaultEvidence } from './faults.ts';
 import { layoutOf } from './layout.ts';
 import { ISSUED } from './payers.ts';
 import { Room } from './room.ts';
@@ -32,7 +34,7 @@ describe('the control room on real nodes', () => {
       [],
     );
     ledger = await Ledger.start({ cluster, sites: layout.sites, issued: ISSUED });
-    room = new Room({ cluster, ledger, layout }, (event) => events.push(event), {
+    room = new Room({ cluster, ledger, layout, history: new History(null) }, (event) => events.push(event), {
       pace: { readMs: 0, transfers: 10 },
     });
     running = room.run(ended.signal);
@@ -137,14 +139,20 @@ describe('the control room on real nodes', () => {
       const visit = { id: 'north.visit', from: 'Aurora', to: 'Serra', amount: 1 };
       expect((await ledger.processes[0]?.pay(visit, 30_000))?.outcome).toBe('settled');
       const evidence = JSON.parse(JSON.stringify(await room.evidence())) as {
-        readonly faults: readonly { readonly evidence: readonly unknown[] }[];
+        readonly faults: readonly { readonly id: number; readonly evidence: FaultEvidence }[];
+        readonly history: readonly { readonly value: unknown }[];
         readonly audit: Audit;
         readonly genesis: { readonly sites: readonly unknown[] };
         readonly nodes: readonly { readonly root: { readonly signature: string } }[];
         readonly events: readonly unknown[];
       };
       expect(evidence.faults.length).toBeGreaterThanOrEqual(6);
-      expect(evidence.faults.every(({ evidence: kept }) => kept.length > 0)).toBe(true);
+      for (const { id, evidence: kept } of evidence.faults) {
+        expect(kept.inForce?.checks.length).toBeGreaterThan(0);
+        expect(evidence.history.map(({ value }) => value)).toContainEqual(
+          expect.objectContaining({ id, phase: 'begun' }),
+        );
+      }
       expect(evidence.audit).toMatchObject({
         verdict: 'pass',
         replay: { output: expect.stringMatching(/^sound/m) },

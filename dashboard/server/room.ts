@@ -3,6 +3,8 @@
  * commands. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
 import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import type { History } from '../../chaos/core/history/history.ts';
+import type { Op } from '../../chaos/core/history/op.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { Command } from '../room/commands.ts';
 import type { ConflictView, Layout, RoomEvent, RoomView } from '../room/model.ts';
@@ -17,7 +19,7 @@ import { pause, until } from './patience.ts';
 import { watchCluster } from './watch.ts';
 import { auditLedger } from './audit.ts';
 import { gatherEvidence } from './evidence.ts';
-import { Harm } from './harm.ts';
+import { Faults } from './faults.ts';
 import { Payers } from './payers.ts';
 import { Recoveries } from './recovery.ts';
 import { RoomRefusal } from './server.ts';
@@ -26,21 +28,23 @@ import type { TourPace } from './tour.ts';
 
 /** How often a clock event tells the pages that the room is alive. */
 const TICK_MS = 500;
-const LOOK_AFTER_MS = 1500;
+const PROVE_AFTER_MS = 1500;
 /** In containers, a check runs a command in each of them, which costs more than reading a counter. */
-const LOOK_AT_FAULTS_MS = { processes: 2000, containers: 6000 } as const;
+const PROVE_EVERY_MS = { processes: 2000, containers: 6000 } as const;
 /** Two simultaneous writes usually make a conflict, but not always. */
 const CONFLICT_TRIES = 20;
 /** How long a command waits for a node. */
 const COMMAND_BUDGET_MS = 30_000;
 const SPREADING = { budgetMs: COMMAND_BUDGET_MS, everyMs: 50 } as const;
-/** Events kept for the evidence of the session. */
+/** So many events, and so many lines of the history, are kept for the evidence of the session. */
 const FACTS_KEPT = 20_000;
 
 export interface RoomModules {
   readonly cluster: Cluster;
   readonly ledger: Ledger;
   readonly layout: Layout;
+  /** gets each phase of each fault */
+  readonly history: History;
 }
 
 export interface RoomOptions {
@@ -54,12 +58,13 @@ export class Room {
   readonly #ledger: Ledger;
   readonly #layout: Layout;
   readonly #payers: Payers;
-  readonly #harm: Harm;
+  readonly #faults: Faults;
   readonly #recoveries: Recoveries;
   readonly #pace: TourPace;
   readonly #published: (event: RoomEvent) => void;
   readonly #lastStatus = new Map<string, string>();
   readonly #facts: RoomEvent[] = [];
+  readonly #history: Op[] = [];
   #view: RoomView;
   #tour: { readonly ended: Promise<void>; readonly stop: AbortController } | null = null;
   #conflicts = 0;
@@ -67,7 +72,7 @@ export class Room {
 
   /** @param published gets every event after it has changed the view */
   constructor(
-    { cluster, ledger, layout }: RoomModules,
+    { cluster, ledger, layout, history }: RoomModules,
     published: (event: RoomEvent) => void,
     options: RoomOptions = {},
   ) {
@@ -81,10 +86,11 @@ export class Room {
     this.#layout = layout;
     this.#payers = new Payers({ ledger, layout, apply: this.apply });
     this.#recoveries = new Recoveries(cluster, this.#clients, this.apply);
-    this.#harm = new Harm(cluster, {
+    this.#faults = new Faults(cluster, history, {
       apply: this.apply,
-      disturbed: (fault, after, from) => this.#recoveries.begin(fault, after, from),
+      changed: (fault, after, from) => this.#recoveries.begin(fault, after, from),
     });
+    history.listen((op) => keep(this.#history, op));
   }
 
   get view(): RoomView {
@@ -102,10 +108,7 @@ export class Room {
     // An event changes the view, so the next status is news even if it equals the last one.
     if (slim.type === 'lattice') this.#lastStatus.delete(slim.node);
     this.#view = reduceRoom(this.#view, slim);
-    if (FACTUAL.has(slim.type)) {
-      this.#facts.push(slim);
-      if (this.#facts.length > FACTS_KEPT) this.#facts.shift();
-    }
+    if (FACTUAL.has(slim.type)) keep(this.#facts, slim);
     this.#published(slim);
   };
 
@@ -118,7 +121,7 @@ export class Room {
       this.#payers.run(signal),
       this.#recoveries.watch(signal),
       this.#tick(signal),
-      this.#lookAtFaults(signal),
+      this.#proveFaults(signal),
     ]);
     this.#tour?.stop.abort();
     await this.#tour?.ended;
@@ -129,22 +132,21 @@ export class Room {
   async execute(command: Command): Promise<void> {
     switch (command.do) {
       case 'cut':
-        await this.#harm.begin(this.#harm.cutOf(command.nodes, command.lung));
+        await this.#faults.cut(command.nodes, command.lung);
         return;
       case 'partition':
-        await this.#harm.begin({ kind: 'partition', groups: command.groups, lung: command.lung });
+        await this.#faults.inject({ kind: 'partition', groups: command.groups, lung: command.lung });
         return;
       case 'kill':
       case 'freeze':
-        await this.#harm.begin({ kind: command.do, node: command.node });
+        await this.#faults.inject({ kind: command.do, node: command.node });
         return;
       case 'restart':
-        return this.#harm.restart(command.node);
+        return this.#faults.restart(command.node);
       case 'heal':
-        await this.#harm.end(command.fault);
-        return;
+        return this.#faults.heal(command.fault);
       case 'heal-all':
-        return this.#harm.endAll();
+        return this.#faults.healAll();
       case 'write':
         return this.#write(command.node, command.key, command.value);
       case 'conflict':
@@ -169,7 +171,8 @@ export class Room {
       payers: this.#payers,
       view: this.#view,
       facts: this.#facts,
-      faults: this.#harm.evidence,
+      faults: this.#faults.evidence,
+      history: this.#history,
     });
   }
 
@@ -187,7 +190,7 @@ export class Room {
     if (first === undefined || last === undefined)
       throw new RoomRefusal('Two running nodes are needed.', 'São necessários dois nós em execução.');
     // Each try would make a conflict that no node shows before the heal.
-    if (!this.#harm.leavesPath(first.name, last.name))
+    if (!this.#faults.leavesPath(first.name, last.name))
       throw new RoomRefusal(
         `${first.name} and ${last.name} cannot reach each other. Heal the network first.`,
         `${first.name} e ${last.name} não conseguem se comunicar. Desfaça as falhas de rede primeiro.`,
@@ -291,16 +294,16 @@ export class Room {
       layout: this.#layout,
       payers: this.#payers,
       audit: (budgetMs: number) => auditLedger(this.#ledger, this.#payers, budgetMs),
-      harm: this.#harm,
+      faults: this.#faults,
       recoveries: this.#recoveries,
       view: () => this.#view,
       apply: this.apply,
     };
     // The tour counts as under way while the faults are lifted, so it can be stopped then, but not started again.
-    const healed = this.#harm.endAll();
+    const healed = this.#faults.healAll();
     const ended = healed
       .then(() => new Tour(modules, this.#pace).play(stop.signal))
-      .catch((error: unknown) => this.#trouble(error))
+      .catch((error: unknown) => this.#showError(error))
       .finally(() => (this.#tour = null));
     this.#tour = { ended, stop };
     await healed;
@@ -313,16 +316,16 @@ export class Room {
     }
   }
 
-  async #lookAtFaults(signal: AbortSignal): Promise<void> {
+  async #proveFaults(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await pause(LOOK_AT_FAULTS_MS[this.#cluster.backend], signal);
-      await this.#harm.look(LOOK_AFTER_MS).catch((error: unknown) => this.#trouble(error));
+      await pause(PROVE_EVERY_MS[this.#cluster.backend], signal);
+      await this.#faults.proveOlderThan(PROVE_AFTER_MS).catch((error: unknown) => this.#showError(error));
     }
   }
 
-  #trouble(error: unknown): void {
+  #showError(error: unknown): void {
     const detail = errorMessage(error);
-    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'trouble', detail } });
+    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'error', detail } });
   }
 
   #running(): readonly ClusterNode[] {
@@ -343,6 +346,10 @@ const FACTUAL: ReadonlySet<RoomEvent['type']> = new Set([
   'conflict',
   'fact',
 ]);
+
+function keep<T>(kept: T[], one: T): void {
+  if (kept.push(one) > FACTS_KEPT) kept.shift();
+}
 
 /** In a large cluster, only the links of the active view are shown. Other links are short-lived. */
 function slimStatus(status: StatusSnapshot): StatusSnapshot {

@@ -18,7 +18,7 @@ describe('the control room over HTTP', () => {
   const feed = new Feed(() => emptyRoom(0, 'processes'));
 
   beforeAll(async () => {
-    const desk = {
+    const handlers = {
       execute: async (command: Command) => {
         if (command.do === 'stop-tour') throw new RoomRefusal('no tour', 'sem roteiro');
         if (command.do === 'conflict')
@@ -29,7 +29,7 @@ describe('the control room over HTTP', () => {
       evidence: async () => ({ schema: 'test' }),
     };
     server = await listenOn(
-      roomApp({ page: PAGE, feed, desk }, { token: TOKEN, hosts: ['room.example'] }),
+      roomApp({ page: PAGE, feed, handlers }, { token: TOKEN, hosts: ['room.example'] }),
       '127.0.0.1',
       [0],
     );
@@ -142,7 +142,7 @@ describe('the control room over HTTP', () => {
 
   it('takes the next port where one is taken', async () => {
     const second = await listenOn(
-      roomApp({ page: PAGE, feed, desk: never }, { token: '', hosts: [] }),
+      roomApp({ page: PAGE, feed, handlers: never }, { token: '', hosts: [] }),
       '127.0.0.1',
       [server.port, 0],
     );

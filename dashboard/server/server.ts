@@ -13,7 +13,7 @@ import type { Feed } from './feed.ts';
 import { refusalOf } from './guard.ts';
 import type { Door } from './guard.ts';
 
-export interface RoomDesk {
+export interface RoomHandlers {
   /** Carries out a command. Throws RoomRefusal if that is not possible now. */
   readonly execute: (command: Command) => Promise<void>;
   /** everything that this session can show, as JSON */
@@ -47,10 +47,10 @@ const POLICY = [
 ].join('; ');
 
 export function roomApp(
-  modules: { readonly page: PageFiles; readonly feed: Feed; readonly desk: RoomDesk },
+  modules: { readonly page: PageFiles; readonly feed: Feed; readonly handlers: RoomHandlers },
   door: Door,
 ): express.Express {
-  const { page, feed, desk } = modules;
+  const { page, feed, handlers } = modules;
   const app = express();
   app.disable('x-powered-by');
   app.use((request, response, next) => {
@@ -81,7 +81,7 @@ export function roomApp(
       return;
     }
     try {
-      await desk.execute(command.data);
+      await handlers.execute(command.data);
       response.json({ success: true });
     } catch (error) {
       if (!(error instanceof RoomRefusal)) throw error;
@@ -92,7 +92,7 @@ export function roomApp(
 
   app.get('/room/evidence', async (_request, response) => {
     response.attachment(`aethel-evidence-${new Date().toISOString().replaceAll(/[:.]/g, '-')}.json`);
-    response.type('application/json').send(`${JSON.stringify(await desk.evidence(), null, 2)}\n`);
+    response.type('application/json').send(`${JSON.stringify(await handlers.evidence(), null, 2)}\n`);
   });
 
   app.get(['/', '/{*path}'], (request, response) => {

@@ -1,5 +1,6 @@
 /** The room's commands on a slow machine. The nodes are stand-ins, and the time is virtual. */
 import type { ConflictView } from '../room/model.ts';
+import { History } from '../../chaos/core/history/history.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
 import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
@@ -15,7 +16,7 @@ const cluster = {
   backend: 'processes',
   nodes: NAMES.map((name) => ({ name, state: 'running', url: 'http://127.0.0.1:1' })),
 } as unknown as Cluster;
-const modules = { cluster, layout: layoutOf(NAMES, []) } as RoomModules;
+const modules = { cluster, layout: layoutOf(NAMES, []), history: new History(null) } as RoomModules;
 
 interface Written {
   readonly key: string;

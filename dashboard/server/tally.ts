@@ -7,33 +7,33 @@ import type { Answer, Transfer } from '../../chaos/lattice/ledger/sites.ts';
 
 export class Tally {
   /** by id: the first outcome, or `pending` */
-  readonly #told = new Map<string, { readonly transfer: Transfer; readonly outcome: Answer['outcome'] }>();
+  readonly #answers = new Map<string, { readonly transfer: Transfer; readonly outcome: Answer['outcome'] }>();
   readonly #contradicted = new Set<string>();
   readonly #counts = { settled: 0, rejected: 0, spentTwice: 0 };
   #lowest: number | null = null;
 
   get view(): TallyView {
     const { settled, rejected } = this.#counts;
-    const pending = this.#told.size - settled - rejected;
+    const pending = this.#answers.size - settled - rejected;
     return { ...this.#counts, pending, lowest: this.#lowest, twoOutcomes: this.#contradicted.size };
   }
 
   get settled(): readonly Transfer[] {
-    return [...this.#told.values()].flatMap(({ transfer, outcome }) =>
+    return [...this.#answers.values()].flatMap(({ transfer, outcome }) =>
       outcome === 'settled' ? transfer : [],
     );
   }
 
   has(id: string): boolean {
-    return this.#told.has(id);
+    return this.#answers.has(id);
   }
 
   /** A payer calls this with `pending` before it sends a new id, and then with every answer. */
-  told(transfer: Transfer, answer: Answer['outcome']): void {
+  record(transfer: Transfer, answer: Answer['outcome']): void {
     const outcome = answer === 'unknown' ? 'pending' : answer;
-    const before = this.#told.get(transfer.id)?.outcome ?? 'pending';
+    const before = this.#answers.get(transfer.id)?.outcome ?? 'pending';
     if (before === 'pending') {
-      this.#told.set(transfer.id, { transfer, outcome });
+      this.#answers.set(transfer.id, { transfer, outcome });
       if (outcome !== 'pending') this.#counts[outcome === 'settled' ? 'settled' : 'rejected'] += 1;
     } else if (outcome !== 'pending' && outcome !== before) this.#contradicted.add(transfer.id);
   }

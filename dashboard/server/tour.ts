@@ -19,7 +19,7 @@ import { groupsOf } from '../room/groups.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import { pause, until } from './patience.ts';
 import type { Audit } from './audit.ts';
-import type { Harm } from './harm.ts';
+import type { Faults } from './faults.ts';
 import type { Payers } from './payers.ts';
 import type { Recoveries } from './recovery.ts';
 
@@ -28,7 +28,7 @@ export interface TourModules {
   readonly layout: Layout;
   readonly payers: Payers;
   readonly audit: (budgetMs: number) => Promise<Audit>;
-  readonly harm: Harm;
+  readonly faults: Faults;
   readonly recoveries: Recoveries;
   readonly view: () => RoomView;
   readonly apply: (event: RoomEvent) => void;
@@ -99,7 +99,7 @@ export class Tour {
       const acted = await this.#act(name, signal).catch((error: unknown): Outcome => ({
         state: 'inconclusive',
         tookMs: null,
-        detail: { type: 'trouble', text: errorMessage(error) },
+        detail: { type: 'error', text: errorMessage(error) },
       }));
       if (signal.aborted) {
         this.#change(name, { state: 'skipped' });
@@ -114,7 +114,7 @@ export class Tour {
       });
       await pause(this.#pace.readMs, signal);
     }
-    await this.#modules.harm.endAll().finally(() => this.#show(false));
+    await this.#modules.faults.healAll().finally(() => this.#show(false));
   }
 
   async #act(name: TourStepName, signal: AbortSignal): Promise<Outcome> {
@@ -139,7 +139,7 @@ export class Tour {
   }
 
   async #seeSteadyState(signal: AbortSignal): Promise<Outcome> {
-    const tookMs = await this.#patiently(() => this.#allBreathe('P2P') && this.#isOneState(), signal);
+    const tookMs = await this.#waitUntil(() => this.#allInMode('P2P') && this.#isOneState(), signal);
     if (tookMs === null) return { state: 'fail', tookMs, detail: null };
     const failedBefore = this.#failed();
     if (!(await this.#watchTransfers(signal))) return STALLED;
@@ -148,47 +148,47 @@ export class Tour {
 
   /** Cuts one lung of all nodes at once. Then it lifts the cut and waits until all nodes are on P2P again. */
   async #cutLung(lung: 'p2p' | 'http', expected: 'P2P' | 'HTTP', signal: AbortSignal): Promise<Outcome> {
-    const { harm, cluster } = this.#modules;
+    const { faults, cluster } = this.#modules;
     const failedBefore = this.#failed();
     const startedAt = performance.now();
     const names = cluster.nodes.map(({ name }) => name);
-    const cut = await harm.begin(harm.cutOf(names, lung));
+    const cut = await faults.cut(names, lung);
     let tookMs: number | null = null;
     let isPaying = false;
     let isProven = false;
     try {
-      const switched = await this.#patiently(() => this.#allBreathe(expected), signal);
-      const carried = await this.#patiently(() => this.#isOver(cut.id, 'fault'), signal);
+      const switched = await this.#waitUntil(() => this.#allInMode(expected), signal);
+      const carried = await this.#waitUntil(() => this.#isOver(cut.id, 'fault'), signal);
       if (switched !== null && carried !== null)
         tookMs = this.#recoveryMs(cut.id) ?? performance.now() - startedAt;
       isPaying = await this.#watchTransfers(signal);
       isProven = await this.#isProven(cut.id, signal);
     } finally {
-      await harm.end(cut.id);
+      await faults.heal(cut.id);
     }
-    const back = await this.#patiently(() => this.#allBreathe('P2P') && this.#isOneState(), signal);
+    const back = await this.#waitUntil(() => this.#allInMode('P2P') && this.#isOneState(), signal);
     if (!isPaying) return STALLED;
     return this.#judged(back === null ? null : tookMs, this.#failed() - failedBefore, isProven);
   }
 
   /** Kills a node of the last site, which must pause, and starts it again. The time is that of the restart. */
   async #killOne(signal: AbortSignal): Promise<Outcome> {
-    const { harm } = this.#modules;
-    const { id } = await harm.begin({ kind: 'kill', node: this.#victim });
-    const paused = await this.#patiently(() => this.#reports().at(-1)?.status === 'paused', signal);
+    const { faults } = this.#modules;
+    const { id } = await faults.inject({ kind: 'kill', node: this.#victim });
+    const paused = await this.#waitUntil(() => this.#reports().at(-1)?.status === 'paused', signal);
     const othersPay = await this.#watchTransfers(signal, this.#sites.slice(0, -1));
     const isProven = await this.#isProven(id, signal);
-    await harm.end(id);
-    const back = await this.#patiently(() => this.#isOver(id, 'heal') && this.#isWhole(), signal);
+    await faults.heal(id);
+    const back = await this.#waitUntil(() => this.#isOver(id, 'heal') && this.#isWhole(), signal);
     if (!othersPay || !(await this.#watchTransfers(signal))) return STALLED;
     return this.#judged(paused === null || back === null ? null : this.#recoveryMs(id, 'heal'), 0, isProven);
   }
 
   /** The cut stays in force for the next step. */
   async #split(signal: AbortSignal): Promise<Outcome> {
-    const { harm, layout } = this.#modules;
-    const { id } = await harm.begin({ kind: 'partition', groups: layout.sides, lung: 'both' });
-    const noticed = await this.#patiently(
+    const { faults, layout } = this.#modules;
+    const { id } = await faults.inject({ kind: 'partition', groups: layout.sides, lung: 'both' });
+    const noticed = await this.#waitUntil(
       () => this.#reports().every(({ frozen }) => frozen.length > 0),
       signal,
     );
@@ -202,26 +202,26 @@ export class Tour {
   }
 
   async #spendTwice(signal: AbortSignal): Promise<Outcome> {
-    const { payers, harm, view } = this.#modules;
-    await this.#patiently(() => !payers.isCheating, signal);
+    const { payers, faults, view } = this.#modules;
+    await this.#waitUntil(() => !payers.isCheating, signal);
     payers.spendTwice();
-    if ((await this.#patiently(() => view().twice?.isOver === true, signal)) === null) return FAILED;
+    if ((await this.#waitUntil(() => view().twice?.isOver === true, signal)) === null) return FAILED;
     const settled = view().twice?.attempts.filter(({ outcome }) => outcome === 'settled') ?? [];
     if (settled.length !== 1 || settled[0]?.receipt?.isValid !== true) return FAILED;
-    const isCut = harm.active.some(({ deed }) => deed.kind === 'partition');
+    const isCut = faults.active.some(({ request }) => request.kind === 'partition');
     return { state: isCut ? 'pass' : 'inconclusive', tookMs: null, detail: null };
   }
 
   async #healAll(signal: AbortSignal): Promise<Outcome> {
-    const { harm } = this.#modules;
-    const faults = harm.active.map(({ id }) => id);
-    await harm.endAll();
-    const back = await this.#patiently(
-      () => faults.every((id) => this.#isOver(id, 'heal')) && this.#isWhole(),
+    const { faults } = this.#modules;
+    const ids = faults.active.map(({ id }) => id);
+    await faults.healAll();
+    const back = await this.#waitUntil(
+      () => ids.every((id) => this.#isOver(id, 'heal')) && this.#isWhole(),
       signal,
     );
     if (back === null) return FAILED;
-    const [first] = faults;
+    const [first] = ids;
     return {
       state: 'pass',
       tookMs: first === undefined ? back : this.#recoveryMs(first, 'heal'),
@@ -254,7 +254,7 @@ export class Tour {
     const seeMore = async (count: number): Promise<boolean> => {
       const goals = sites.map((site) => ({ site, goal: payers.settledAt(site) + count }));
       const isReached = (): boolean => goals.every(({ site, goal }) => payers.settledAt(site) >= goal);
-      return (await this.#patiently(isReached, signal)) !== null;
+      return (await this.#waitUntil(isReached, signal)) !== null;
     };
     return (await seeMore(this.#pace.transfers)) || seeMore(1);
   }
@@ -267,14 +267,14 @@ export class Tour {
     const isServing = this.#reports().every(
       ({ status, frozen }) => status === 'serving' && frozen.length === 0,
     );
-    return isServing && this.#allBreathe('P2P') && this.#isOneState();
+    return isServing && this.#allInMode('P2P') && this.#isOneState();
   }
 
   #failed(): number {
     return this.#modules.view().cluster.writes.failed;
   }
 
-  #allBreathe(mode: 'P2P' | 'HTTP'): boolean {
+  #allInMode(mode: 'P2P' | 'HTTP'): boolean {
     const { nodes } = this.#modules.view().cluster;
     return nodes.every(({ reach, said }) => reach === 'up' && said?.mode === mode);
   }
@@ -294,8 +294,8 @@ export class Tour {
    * nothing to block at first.
    */
   async #isProven(fault: number, signal: AbortSignal): Promise<boolean> {
-    const look = async (): Promise<boolean> => (await this.#modules.harm.prove(fault)).ok;
-    return (await look()) || (await this.#patiently(look, signal)) !== null;
+    const prove = (): Promise<boolean> => this.#modules.faults.prove(fault);
+    return (await prove()) || (await this.#waitUntil(prove, signal)) !== null;
   }
 
   #recoveryMs(fault: number, after: 'fault' | 'heal' = 'fault'): number | null {
@@ -305,7 +305,7 @@ export class Tour {
     return found === undefined || found.until === null ? null : found.until - found.from;
   }
 
-  async #patiently(holds: () => boolean | Promise<boolean>, signal: AbortSignal): Promise<number | null> {
+  async #waitUntil(holds: () => boolean | Promise<boolean>, signal: AbortSignal): Promise<number | null> {
     return until(holds, { budgetMs: this.#pace.budgetMs ?? BUDGET_MS, everyMs: LOOK_EVERY_MS, signal });
   }
 

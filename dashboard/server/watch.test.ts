@@ -6,6 +6,7 @@ import type { RoomEvent } from '../room/model.ts';
 import type { StatusSnapshot } from '../view.ts';
 import type { LatticeEvent, LinkState, LungName, SyncMode } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
+import { History } from '../../chaos/core/history/history.ts';
 import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { Clients } from './clients.ts';
@@ -107,8 +108,9 @@ async function watchedNode() {
     return request.promise;
   };
   const published: RoomEvent[] = [];
-  const room = new Room({ cluster, layout: layoutOf(['node1'], []) } as RoomModules, (event) =>
-    published.push(event),
+  const room = new Room(
+    { cluster, layout: layoutOf(['node1'], []), history: new History(null) } as RoomModules,
+    (event) => published.push(event),
   );
   const ending = new AbortController();
   const clients = { to: () => ({ status }) } as unknown as Clients;

@@ -38,7 +38,7 @@ async function takePictures(en: Page, pt: Page): Promise<void> {
   await en.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
   await moreWrites(en, 120);
 
-  await en.locator('.deeds').getByRole('button', { name: 'P2P' }).click();
+  await en.locator('.actions').getByRole('button', { name: 'P2P' }).click();
   await en.locator('[data-mode="HTTP"]').nth(4).waitFor(BUDGET);
   await en.getByText('✓ verified').waitFor(BUDGET);
   await moreWrites(en, 80);

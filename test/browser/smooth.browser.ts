@@ -36,9 +36,13 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
   let timer: NodeJS.Timeout;
 
   before(async () => {
-    const desk = { execute: async () => undefined, evidence: async () => null };
+    const handlers = { execute: async () => undefined, evidence: async () => null };
     const page = await buildPage();
-    server = await listenOn(roomApp({ page, feed, desk }, { token: 'token', hosts: [] }), '127.0.0.1', [0]);
+    server = await listenOn(
+      roomApp({ page, feed, handlers }, { token: 'token', hosts: [] }),
+      '127.0.0.1',
+      [0],
+    );
     for (const event of names.flatMap(introduction)) apply(event);
     browser = await launchChromium();
     // As many as are due, however late the timer is.

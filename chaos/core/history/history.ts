@@ -49,6 +49,11 @@ export class History {
     return epochMs - this.#startedEpoch;
   }
 
+  /** The inverse of `timeOf`, in whole ms. */
+  epochMsOf(at: number): number {
+    return Math.round(at + this.#startedEpoch);
+  }
+
   /** Calls the listener with every operation that is added from now on. */
   listen(listener: (op: Op) => void): void {
     this.#listeners.push(listener);

@@ -27,9 +27,14 @@ export interface NemesisOptions {
   readonly probes?: boolean;
   /**
    * How long a proof of a fault without a plan is repeated until it holds, in ms. A caller may heal at once, but a
-   * clock must drift, or enough packets must pass. Default 15,000, a guess
+   * clock must drift, or enough packets must pass. 0: one try. Default 15,000, a guess
    */
   readonly proofLimitMs?: number;
+  /**
+   * true: a failure does not abort `signal`, so the other faults stay in force and new ones may begin. A `heal` that
+   * threw may be called again. For a person at the controls, who gets no verdict. Default false
+   */
+  readonly survivesFailures?: boolean;
   /** gets all steps so far with their real times, so that the run can be replayed */
   readonly played?: (steps: readonly Step[]) => void;
 }
@@ -61,7 +66,13 @@ export interface Healed {
   readonly liftedAt: number;
   /** the checks of its proofs that do not hold; empty: it is proven */
   readonly doubts: readonly string[];
+  /** that it was in force; null: the step failed before the proof */
+  readonly inForce: Evidence | null;
+  readonly gone: Evidence;
 }
+
+/** `healAgain` lifts the fault and checks that it is gone, after the step has failed. */
+type Begun = Omit<ActiveFault, 'heal'> & { readonly healAgain: () => Promise<Healed> };
 
 interface Round {
   readonly number: number;
@@ -120,19 +131,21 @@ export class Nemesis {
   async inject(step: FaultStep, plan?: Plan): Promise<ActiveFault> {
     this.require([step]);
     const healing = Promise.withResolvers<void>();
-    const begun = Promise.withResolvers<Omit<ActiveFault, 'heal'>>();
-    const healed = this.#track(
+    const begun = Promise.withResolvers<Begun>();
+    let healed = this.#track(
       this.#play(this.#open(), step, plan, healing.promise, begun.resolve),
       healing.resolve,
     );
     healed.catch(begun.reject);
-    return {
-      ...(await begun.promise),
-      heal: () => {
-        healing.resolve();
-        return healed;
-      },
+    const { healAgain, ...active } = await begun.promise;
+    let mayRetry = false;
+    const heal = (): Promise<Healed> => {
+      healing.resolve();
+      if (mayRetry) healed = healed.catch(() => this.#track(healAgain()));
+      mayRetry = this.#options.survivesFailures === true;
+      return healed;
     };
+    return { ...active, heal };
   }
 
   /** Resolves when the action is over. @throws as `inject` */
@@ -167,7 +180,7 @@ export class Nemesis {
     planned: FaultStep,
     plan: Plan | undefined,
     healing: Promise<void>,
-    begun: (fault: Omit<ActiveFault, 'heal'>) => void,
+    begun: (fault: Begun) => void,
   ): Promise<Healed> {
     const { cluster, history, progress } = this.lab;
     const step = await this.#begin(round, planned, plan);
@@ -186,7 +199,24 @@ export class Nemesis {
     };
     const isAlone = (): boolean => plan?.isAlone ?? round.steps === 1;
     const mayProbe = (): boolean => isAlone() && this.#options.probes !== false;
-    const active = { step, means: fault.means, evidence: () => fault.evidence({ probes: false }) };
+    let inForce: Evidence | null = null;
+    let isLast: boolean | undefined;
+    const finish = async (liftedAt: number, endedAt: number): Promise<Healed> => {
+      isLast ??= this.#close(round, endedAt);
+      const isLate = isLast && this.#clients.some(({ checksHealLate }) => checksHealLate);
+      if (isLate) await round.recovered.promise.catch(() => undefined);
+      // Probes would disturb a recovery that is being measured.
+      const probes = (): boolean => mayProbe() && (!isLast || (isLate && round === this.#round));
+      const gone = await this.#prove(plan, () => fault.heal({ probes: probes() }));
+      mark('gone');
+      record('gone', gone);
+      return { liftedAt, doubts, inForce, gone };
+    };
+    const healAgain = async (): Promise<Healed> => {
+      const at = mark('lifted', history.timeOf(await fault.lift()));
+      return finish(at, at);
+    };
+    const active = { step, means: fault.means, evidence: () => fault.evidence({ probes: false }), healAgain };
     progress(`#${id} ${fault.name}: ${fault.means}`);
     const watches = await Promise.all(
       this.#clients.map(async (one) => one.watch?.({ id, spec, nodes, holdMs, isAlone })),
@@ -206,9 +236,9 @@ export class Nemesis {
       await Promise.all(watches.map(async (watch) => watch?.inForce?.({ begunAt: since, completeAt, hold })));
       // The evidence is gathered while the fault lasts anyway, so that it does not lengthen an outage.
       await hold(0.5);
-      const evidence = await this.#prove(plan, () => blamed(fault.evidence({ probes: mayProbe() })));
-      if (!evidence.ok) mark('unproven');
-      record('in effect', evidence);
+      inForce = await this.#prove(plan, () => blamed(fault.evidence({ probes: mayProbe() })));
+      if (!inForce.ok) mark('unproven');
+      record('in effect', inForce);
       await hold();
       const liftingAt = mark('lifting');
       liftedAt = mark('lifted', history.timeOf(await blamed(fault.lift())));
@@ -223,6 +253,8 @@ export class Nemesis {
         mark('unproven');
         record('in effect', evidenceOf([{ claim: error.message, holds: false }], { count: 0, bytes: 0 }));
       }
+      // The history then says `lifted` only if it is true.
+      if (this.#options.survivesFailures === true && begunAt !== null) return healAgain();
       await liftQuietly(fault);
       if (!(error instanceof FaultError)) throw error;
       endedAt = liftedAt = mark('lifted');
@@ -230,15 +262,7 @@ export class Nemesis {
     }
     if (plan === undefined)
       this.#record(planned, round, injectingAt - (await round.started), endedAt - injectingAt);
-    const isLast = this.#close(round, endedAt);
-    const isLate = isLast && this.#clients.some(({ checksHealLate }) => checksHealLate);
-    if (isLate) await round.recovered.promise.catch(() => undefined);
-    // Probes would disturb a recovery that is being measured.
-    const probes = (): boolean => mayProbe() && (!isLast || (isLate && round === this.#round));
-    const gone = await this.#prove(plan, () => fault.heal({ probes: probes() }));
-    mark('gone');
-    record('gone', gone);
-    return { liftedAt, doubts };
+    return finish(liftedAt, endedAt);
   }
 
   /** Joins the current round, or begins the next. */
@@ -286,7 +310,7 @@ export class Nemesis {
   async #prove(plan: Plan | undefined, collect: () => Promise<Evidence>): Promise<Evidence> {
     const { proofLimitMs = 15_000 } = this.#options;
     let last = await collect();
-    if (last.ok || plan !== undefined) return last;
+    if (last.ok || plan !== undefined || proofLimitMs === 0) return last;
     const patience = { everyMs: PROOF_EVERY_MS, budgetMs: proofLimitMs, signal: this.signal };
     await poll(async () => (last = await collect()).ok || null, { ...patience, time: this.lab.time });
     return last;
@@ -296,6 +320,7 @@ export class Nemesis {
     this.#running.set(work, end);
     work
       .catch((error: unknown) => {
+        if (this.#options.survivesFailures === true) return;
         this.#failing.abort(error);
         for (const endOther of this.#running.values()) endOther();
       })
@@ -304,13 +329,14 @@ export class Nemesis {
   }
 
   #record(step: Step, { number: round }: Round, at: number, holdMs: number): void {
+    if (this.#options.played === undefined) return;
     this.#played.set(step.id, {
       ...step,
       round,
       at: Math.round(at),
       holdMs: Math.max(0, Math.round(holdMs)),
     });
-    this.#options.played?.([...this.#played.values()]);
+    this.#options.played([...this.#played.values()]);
   }
 
   #actionOf(step: ActionStep): Action {

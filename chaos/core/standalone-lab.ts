@@ -1,0 +1,20 @@
+/** A lab for a caller of the nemesis outside a run, such as a benchmark or the control room. It gives no verdict. */
+import { History } from './history/history.ts';
+import type { Lab } from './lab.ts';
+import { Secrets } from './util/secrets.ts';
+import { MACHINE_TIME } from './util/time.ts';
+
+/** @param cluster of real nodes. @param history default: one that keeps nothing */
+export function standaloneLab(cluster: Lab['cluster'], history = new History(null)): Lab {
+  return {
+    cluster,
+    history,
+    time: MACHINE_TIME,
+    random: Math.random,
+    signal: new AbortController().signal,
+    secrets: new Secrets(),
+    progress: () => undefined,
+    measured: () => undefined,
+    proof: () => undefined,
+  };
+}
