@@ -42,7 +42,7 @@ runs:
         results=$RUNNER_TEMP/chaos-results
         read -ra skips <<<"${ALLOW_SKIP:+--allow-skip $ALLOW_SKIP}"
         code=0
-        PATH=$GITHUB_ACTION_PATH/node_modules/.bin:$PATH node "$GITHUB_ACTION_PATH/chaos/main.ts" \
+        PATH=$GITHUB_ACTION_PATH/node_modules/.bin:$PATH node "$GITHUB_ACTION_PATH/chaos/lattice/main.ts" \
           ${EXPERIMENT:+run "$EXPERIMENT"} --target "$TARGET" --results "$results" ${SEED:+--seed "$SEED"} \
           "${skips[@]}" || code=$?
         verdicts=(pass fail inconclusive)

@@ -21,7 +21,7 @@
     - |
       read -ra skips <<<"${AETHEL_LAB_ALLOW_SKIP:+--allow-skip $AETHEL_LAB_ALLOW_SKIP}"
       code=0
-      PATH=$lab/node_modules/.bin:$PATH node "$lab/chaos/main.ts" \
+      PATH=$lab/node_modules/.bin:$PATH node "$lab/chaos/lattice/main.ts" \
         ${AETHEL_LAB_EXPERIMENT:+run "$AETHEL_LAB_EXPERIMENT"} --target "${AETHEL_LAB_TARGET:?}" \
         --results chaos-results ${AETHEL_LAB_SEED:+--seed "$AETHEL_LAB_SEED"} "${skips[@]}" || code=$?
       # GitLab does not follow the link `latest`.

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
 
-const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('lattice/main.ts', import.meta.url));
 const RUN = 'run p2p-cut --cluster simulated --nodes 3 --seed 1';
 const LIMIT_MS = 120_000;
 const onUnix = process.platform === 'win32' ? it.skip : it;

@@ -37,7 +37,7 @@ async function buildPrograms(outdir: string): Promise<readonly string[]> {
     ...BUNDLE,
     outdir,
     entryPoints: {
-      main: 'chaos/launcher.ts',
+      main: 'scripts/lab-launcher.ts',
       session: 'chaos/session/main.ts',
       'reaper-process': 'chaos/backends/reaper-process.ts',
     },

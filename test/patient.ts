@@ -8,7 +8,7 @@ export const PATIENT = [
   'chaos/api/lab.test.ts',
   'chaos/cli/clean.test.ts',
   'dashboard/server/room.test.ts',
-  'chaos/main.test.ts',
+  'chaos/cli/main.test.ts',
   'chaos/mishaps.test.ts',
   'chaos/pack/cosign.test.ts',
   'chaos/core/run/shrink.test.ts',

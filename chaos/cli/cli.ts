@@ -10,34 +10,31 @@ import type { LabBackend } from '../core/cluster.ts';
 import { inCheckout, IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
 import { KEY_FILE } from '../pack/key.ts';
 
-/** Options that do not apply to a target. The package lacks them. */
-const OF_THE_LATTICE = ['cluster', 'from', 'strictTiming', 'quick'];
-
 const OPTIONS = {
   cluster: new Option(
     '--cluster <backend>',
     'where the nodes run (default: containers; processes without Docker)',
-  ).choices(['containers', 'processes', 'simulated']),
-  target: new Option('--target <file>', 'break the compose project that this file describes').conflicts(
-    OF_THE_LATTICE,
+  )
+    .choices(['containers', 'processes', 'simulated'])
+    .hideHelp(IS_PACKAGED),
+  target: new Option(
+    '--target <file>',
+    'the system to break: a target file, or a module that exports a Target',
   ),
-  nodes: whole(
-    '--nodes <n>',
-    `number of nodes${inCheckout('; without --target at least 3, default 5')}`,
-    1,
-    20,
-  ),
+  nodes: whole('--nodes <n>', "number of nodes; default: the target's", 1, 20),
   rounds: whole('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
   duration: new Option(
     '--duration <time>',
-    `how long random${inCheckout(' or ledger-random')} injects faults (default: 60s), or explore searches (5m)`,
+    'how long a random scenario injects faults (default: 60s), or explore searches (5m)',
   ).argParser(durationOf),
-  from: new Option('--from <image>', 'the image that rolling-upgrade starts with'),
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),
   json: new Option('--json', 'print the result as one JSON document, and all else to stderr'),
-  strictTiming: new Option('--strict-timing', 'enforce the time budgets on real nodes, over 20 rounds'),
-  quick: new Option('--quick', 'only the few scenarios that every change must pass'),
+  strictTiming: new Option(
+    '--strict-timing',
+    'enforce the time budgets on real nodes, over many rounds',
+  ).hideHelp(IS_PACKAGED),
+  quick: new Option('--quick', 'only the few scenarios that every change must pass').hideHelp(IS_PACKAGED),
   failFast: new Option('--fail-fast', 'stop at the first scenario that keeps the gate from passing'),
   allowSkip: new Option(
     '--allow-skip <scenarios...>',
@@ -46,7 +43,10 @@ const OPTIONS = {
   runs: whole('--runs <n>', 'maximum number of runs', 1, 200).default(20),
   repeats: whole('--repeats <n>', 'how often a shrunk failure is played again', 1, 50).default(5),
   faults: new Option('--faults <kinds...>', 'only these kinds (default: all)').choices(Object.keys(KINDS)),
-  var: new Option('--var <name=value...>', "other values for the target's variables"),
+  var: new Option(
+    '--var <name=value...>',
+    'values for the variables of the target (explore) or of the scenario (run)',
+  ),
   key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(KEY_FILE),
   out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; new, explore: resilience)'),
   profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(appended),
@@ -84,14 +84,12 @@ type Given = Readonly<
     start?: boolean;
     startLimit?: number;
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
-    Partial<Record<'target' | 'from' | 'out' | 'trust', string>> &
+    Partial<Record<'target' | 'out' | 'trust', string>> &
     Partial<Record<'json' | 'strictTiming' | 'quick' | 'failFast' | 'wholeGate' | 'force', true>>
 >;
 
 interface Definition {
   readonly says: string;
-  /** the package lacks it */
-  readonly needsCheckout?: true;
   readonly options?: readonly (keyof typeof OPTIONS)[];
   /** @param seed the given one, or a random one. @throws UsageError */
   readonly read: (given: Given, args: readonly string[], seed: number) => Command;
@@ -114,7 +112,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   },
   'run [scenario]': {
     says: 'run one scenario, by its name or file',
-    options: [...OF_A_RUN, 'rounds', 'duration', 'from'],
+    options: [...OF_A_RUN, 'rounds', 'duration', 'var'],
     read: (given, [scenario = null], seed) => ({
       command: 'run',
       ...runOf(given, seed),
@@ -125,13 +123,13 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
           : null),
       rounds: given.rounds,
       durationMs: given.duration ?? null,
-      from: given.from,
+      variables: given.var && Object.fromEntries(given.var.map(variableOf)),
     }),
   },
   list: {
     says: 'list all scenarios; the gate runs those marked gate or quick, and --quick only the latter',
-    needsCheckout: true,
-    read: () => ({ command: 'list' }),
+    options: ['target'],
+    read: ({ target }) => ({ command: 'list', target }),
   },
   'explore [compose-files...]': {
     says: 'search for faults that break a claim; shrink a failure, and write it as a scenario and a jest test',
@@ -165,7 +163,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   'replay <run>': {
     says: 'repeat a run: same scenario, backend, nodes and seed',
     options: ['target', 'results', 'json'],
-    read: ({ target = null, results }, [run = '']) => ({
+    read: ({ target, results }, [run = '']) => ({
       command: 'replay',
       run,
       target,
@@ -175,7 +173,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   'shrink <run>': {
     says: 'find the fewest and shortest faults with which a failed run still fails',
     options: ['target', 'results', 'runs'],
-    read: ({ target = null, results, runs }, [run = '']) => ({
+    read: ({ target, results, runs }, [run = '']) => ({
       command: 'shrink',
       run,
       target,
@@ -228,11 +226,12 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   },
   'verify <pack>': {
     says: 'check a pack offline: signature and hashes, then every checker again on its history',
-    options: ['trust', 'wholeGate'],
-    read: ({ trust = null, wholeGate = false }, [pack = '']) => ({
+    options: ['trust', 'wholeGate', 'target'],
+    read: ({ trust = null, wholeGate = false, target }, [pack = '']) => ({
       command: 'verify',
       pack,
       trust,
+      target,
       needsWholeGate: wholeGate,
     }),
   },
@@ -285,11 +284,9 @@ export function programOf(
     .addHelpText('afterAll', EXITS)
     .configureOutput({ writeOut, writeErr: () => undefined })
     .exitOverride();
-  for (const [usage, { says, needsCheckout, options = [], read }] of Object.entries(COMMANDS)) {
-    if (IS_PACKAGED && needsCheckout) continue;
+  for (const [usage, { says, options = [], read }] of Object.entries(COMMANDS)) {
     const command = program.command(usage).description(says);
-    for (const name of options)
-      if (!IS_PACKAGED || !OF_THE_LATTICE.includes(name)) command.addOption(OPTIONS[name]);
+    for (const name of options) command.addOption(OPTIONS[name]);
     command.action(() => onCommand?.(read, command.opts<Given>(), command.args));
   }
   return program;
@@ -297,7 +294,6 @@ export function programOf(
 
 function runOf(given: Given, seed: number): Choices {
   const { cluster = 'containers', target, nodes = null, results, strictTiming } = given;
-  if (target === undefined && nodes !== null && nodes < 3) refuse(`--nodes must be at least 3, not ${nodes}`);
   return {
     target,
     backend: cluster,

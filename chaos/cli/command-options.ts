@@ -2,28 +2,30 @@
 import type { ExploreOptions } from '../explore/command.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import type { GateChoices, SeedChoice } from '../core/run/gate.ts';
+import type { PackOptions, VerifyOptions } from '../pack/commands.ts';
 import type { ScaffoldChoices } from '../compose/scaffold.ts';
 
 export type Command =
   | RunCommand
   | GateCommand
-  | ({ readonly command: 'explore'; readonly results: string } & ExploreOptions)
+  | ExploreCommand
   | ReplayCommand
   | ShrinkCommand
   | { readonly command: 'export'; readonly run: string; readonly workload: string; readonly results: string }
-  | PackCommand
+  | ({ readonly command: 'pack' } & PackOptions)
   | { readonly command: 'target-check'; readonly target: string }
   | { readonly command: 'target-schema'; readonly of: 'target' | 'experiment' }
   | ({ readonly command: 'new'; readonly compose: readonly string[]; readonly out: string } & ScaffoldChoices)
-  | VerifyCommand
-  | { readonly command: 'list' | 'doctor' }
+  | ({ readonly command: 'verify'; readonly target: Choices['target'] } & VerifyOptions)
+  | { readonly command: 'list'; readonly target: Choices['target'] }
+  | { readonly command: 'doctor' }
   | { readonly command: 'clean'; readonly force: boolean }
   /** the help or the version */
   | { readonly command: 'help'; readonly text: string };
 
 /** What `run`, `gate` and `explore` share. */
 export interface Choices extends SeedChoice {
-  /** the file of a target; absent: the lattice */
+  /** the file of a target; absent: the built-in one */
   readonly target?: string | undefined;
   readonly backend: LabBackend;
   /** null: the target's default */
@@ -39,8 +41,7 @@ export interface RunCommand extends Choices {
   readonly rounds: number;
   /** null: as long as the scenario needs */
   readonly durationMs: number | null;
-  /** the image that `rolling-upgrade` starts with */
-  readonly from: string | undefined;
+  readonly variables: Readonly<Record<string, string>> | undefined;
 }
 
 export interface GateCommand extends Choices, GateChoices {
@@ -48,37 +49,25 @@ export interface GateCommand extends Choices, GateChoices {
   readonly quick: boolean;
 }
 
+export interface ExploreCommand extends ExploreOptions {
+  readonly command: 'explore';
+  readonly results: string;
+  /** With neither these nor a target, the package explores the compose project of this directory. */
+  readonly compose: readonly string[];
+}
+
 export interface ReplayCommand {
   readonly command: 'replay';
   readonly run: string;
-  /** the file of the target; null: the lattice */
-  readonly target: string | null;
+  readonly target: Choices['target'];
   readonly results: string;
 }
 
 export interface ShrinkCommand {
   readonly command: 'shrink';
   readonly run: string;
-  /** the file of the target; null: the lattice */
-  readonly target: string | null;
+  readonly target: Choices['target'];
   readonly results: string;
   /** maximum number of runs */
   readonly runs: number;
-}
-
-export interface PackCommand {
-  readonly command: 'pack';
-  readonly run: string;
-  readonly results: string;
-  readonly key: string;
-  /** null: beside the run's directory */
-  readonly out: string | null;
-}
-
-export interface VerifyCommand {
-  readonly command: 'verify';
-  readonly pack: string;
-  readonly trust: string | null;
-  /** only a pack with all scenarios of our gate passes */
-  readonly needsWholeGate: boolean;
 }

@@ -47,6 +47,7 @@ replace('../compose/open.ts', () => ({
   }),
 }));
 const { perform } = await import('./commands.ts');
+const { LATTICE } = await import('../lattice/target.ts');
 
 beforeEach(() => {
   verdict = 'pass';
@@ -77,7 +78,29 @@ it.each([
   expect(run).toHaveBeenCalledWith(expect.objectContaining({ seed }));
 });
 
+it.each([
+  ['gate --nodes 2', '--nodes must be at least 3, not 2'],
+  ['gate --target shop --quick', 'no quick scenarios'],
+  ['gate --target shop --strict-timing', 'no time budgets'],
+  ['run --target shop --cluster processes', 'only with --cluster containers'],
+  ['run p2p-cut --var from=old:1', 'p2p-cut takes no --var'],
+  ['run rolling-upgrade --var form=old:1', 'the only variable'],
+  ['run p2p-cat', 'unknown scenario p2p-cat'],
+])('refuses %s', async (line, why) => {
+  await expect(chaos(line)).rejects.toThrow(why);
+  expect(run).not.toHaveBeenCalled();
+});
+
+it.each([
+  ['run p2p-cut --strict-timing', { rounds: 20 }],
+  ['run p2p-cut --strict-timing --cluster simulated', { rounds: 1 }],
+  ['run random --duration 2m', { durationMs: 120_000 }],
+])('%s plays with %j', async (line, options) => {
+  await chaos(line);
+  expect(run).toHaveBeenCalledWith(expect.objectContaining(options));
+});
+
 function chaos(line: string): Promise<number> {
   const command = parseCommand([...line.split(' '), '--results', newDirectory()], () => 42);
-  return perform(command, new AbortController().signal);
+  return perform(command, LATTICE, new AbortController().signal);
 }

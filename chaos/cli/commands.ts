@@ -1,7 +1,8 @@
 /** Performs each command and returns its exit code. */
+import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
-import type { Command, GateCommand, ReplayCommand, RunCommand, ShrinkCommand } from './command-options.ts';
+import type { Choices, Command, ExploreCommand, GateCommand, ReplayCommand, RunCommand, ShrinkCommand } from './command-options.ts';
 import { explore } from '../explore/command.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
@@ -12,8 +13,7 @@ import { oneLine, told, toldShrunk } from '../report/text.ts';
 import { runOf } from '../core/run/gate.ts';
 import type { GateOptions } from '../core/run/gate.ts';
 import { recordedIn } from '../core/run/replay.ts';
-import type { Target } from '../core/target.ts';
-import { checkersOf } from '../core/run/judgement.ts';
+import type { GateEntry, Target } from '../core/target.ts';
 import { findRun, newRunId, readResults } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import { runAndReport, runGateAndReport } from '../report/write.ts';
@@ -22,49 +22,41 @@ import { failedIn, shrinkRun } from '../core/run/shrink.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import { GATE, readOwnScenario, SCENARIOS } from '../lattice/scenarios/index.ts';
-import { budgets, STRICT_SAMPLES } from '../lattice/checkers/budgets.ts';
-import { LATTICE } from '../lattice/target.ts';
-import { rollingUpgrade } from '../lattice/scenarios/rolling-upgrade.ts';
-import type { Scenario } from '../core/scenario/scenario.ts';
 import * as targets from '../compose/commands.ts';
-import { readTarget } from '../compose/open.ts';
+import { readCheckedTarget, readTarget } from '../compose/open.ts';
+import { scaffold } from '../compose/scaffold.ts';
+import { readText } from '../core/util/files.ts';
 
-/** Without a target, these start the lattice's node, which the package lacks. */
-const NEED_A_TARGET: readonly Command['command'][] = ['gate', 'run', 'replay', 'shrink'];
-
-/** @returns the exit code */
-export async function perform(command: Command, signal: AbortSignal): Promise<number> {
-  if (IS_PACKAGED && NEED_A_TARGET.includes(command.command) && !('target' in command && command.target))
-    throw new UsageError(`${command.command} needs --target FILE; \`${PROGRAM} new\` writes one`);
+/** @param builtIn the target when the command names none. @returns the exit code */
+export async function perform(command: Command, builtIn: Target, signal: AbortSignal): Promise<number> {
   switch (command.command) {
     case 'gate':
-      return performGate(command, signal);
+      return performGate(command, await targetOf(command, builtIn), signal);
     case 'run':
-      return performRun(command, signal);
+      return performRun(command, await targetOf(command, builtIn), signal);
     case 'target-check':
       return targets.checkTarget(command.target);
     case 'target-schema':
       return targets.printSchema(command.of);
     case 'new':
       return targets.performNew(command.compose, command.out, { ...command, ...optionsOf('', signal) });
-    case 'explore': {
-      const { exitCode, explored } = await explore({ ...command, ...optionsOf(command.results, signal) });
-      addToJson(explored);
-      return exitCode;
-    }
+    case 'explore':
+      return performExplore(command, builtIn, signal);
     case 'replay':
-      return performReplay(command, signal);
+      return performReplay(command, builtIn, signal);
     case 'shrink':
-      return performShrink(command, signal);
+      return performShrink(command, builtIn, signal);
     case 'export':
       return targets.performExport(findRun(command.run, command.results), command.workload);
     case 'pack':
       return performPack(command);
     case 'verify':
-      return performVerify(command);
+      return performVerify(command, {
+        builtIn,
+        ...(command.target !== undefined && { named: await readTarget(command.target) }),
+      });
     case 'list':
-      print(list());
+      print(list(await targetOf(command, builtIn)));
       return 0;
     case 'doctor':
       return diagnose(print, signal);
@@ -76,74 +68,114 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
   }
 }
 
-async function performGate(command: GateCommand, signal: AbortSignal): Promise<number> {
-  const target = command.target === undefined ? LATTICE : await readTarget(command.target);
+/** @throws UsageError if the target lacks what the command asks for; BadFileError */
+async function targetOf(
+  { command, target: file, backend, nodes, strictTiming }: Pick<Command, 'command'> & Partial<Choices>,
+  builtIn: Target,
+  read = readTarget,
+): Promise<Target> {
+  // The package judges the packs of its built-in target, but has no program to start for it.
+  if (IS_PACKAGED && file === undefined)
+    throw new UsageError(`${command} needs --target FILE; \`${PROGRAM} new\` writes one`);
+  const target = file === undefined ? builtIn : await read(file);
+  const { backends = ['containers'], nodesMin = 1 } = target;
+  if (backend !== undefined && !backends.includes(backend))
+    throw new UsageError(`this target runs only with --cluster ${backends.join(' or ')}`);
+  if ((nodes ?? nodesMin) < nodesMin)
+    throw new UsageError(`--nodes must be at least ${nodesMin}, not ${nodes}`);
+  if (strictTiming === true && target.strictRounds === undefined)
+    throw new UsageError('this target has no time budgets; leave out --strict-timing');
+  return target;
+}
+
+async function performGate(command: GateCommand, target: Target, signal: AbortSignal): Promise<number> {
   if (target.gate.length === 0)
     throw new UsageError(`${command.target} has no gate; use run with an experiment`);
+  if (command.quick && !target.gate.some(({ quick }) => quick))
+    throw new UsageError('this target has no quick scenarios; leave out --quick');
   const { results, directory } = await runGateAndReport(gateOptionsOf(command, target, signal));
   addToJson({ ...results, directory });
   return EXIT_CODES[results.verdict];
 }
 
-async function performRun(command: RunCommand, signal: AbortSignal): Promise<number> {
-  const target = command.target === undefined ? null : await readTarget(command.target);
-  const entry =
-    target === null ? { scenario: scenarioOf(command) } : targets.entryOf(target, command.scenario);
-  const { name } = entry.scenario;
-  if (command.durationMs !== null && name !== 'random' && name !== 'ledger-random')
-    throw new UsageError(
-      `only random and ledger-random take --duration; use --rounds to make ${name} longer`,
-    );
-  const planned = runOf(entry, gateOptionsOf(command, target ?? LATTICE, signal));
+async function performRun(command: RunCommand, target: Target, signal: AbortSignal): Promise<number> {
+  const { variables, durationMs } = command;
+  const { scenario: named, ...entry } = entryOf(target, command);
+  if (durationMs !== null && named.isRandom !== true)
+    throw new UsageError(`only random scenarios take --duration; use --rounds to make ${named.name} longer`);
+  const scenario = variables === undefined ? named : named.withVariables?.(variables);
+  if (scenario === undefined) throw new UsageError(`${named.name} takes no --var`);
+  const planned = runOf({ ...entry, scenario }, gateOptionsOf(command, target, signal));
   const options = {
     ...planned,
     ...optionsOf(command.results, signal),
     rounds: Math.max(command.rounds, planned.rounds),
-    durationMs: command.durationMs,
+    durationMs,
   };
   return told(await runAndReport(options));
 }
 
 function gateOptionsOf(command: GateCommand | RunCommand, target: Target, signal: AbortSignal): GateOptions {
   const resultsIn = path.resolve(command.results);
-  return { ...command, target, signal, resultsIn, roundsOf: (scenario) => roundsOf(scenario, command) };
+  const roundsOf: GateOptions['roundsOf'] = (scenario) =>
+    (command.strictTiming && target.strictRounds?.(scenario, command.backend)) || 1;
+  return { ...command, target, signal, resultsIn, roundsOf };
 }
 
-/** Strict timing needs many samples, and a round gives at least one of each time. The simulator is always exact. */
-function roundsOf(scenario: Scenario, { strictTiming, backend }: GateCommand | RunCommand): number {
-  const hasBudgets = checkersOf(LATTICE, scenario).includes(budgets);
-  return strictTiming === true && backend !== 'simulated' && hasBudgets ? STRICT_SAMPLES : 1;
+function entryOf(target: Target, { scenario: name, nodes }: RunCommand): GateEntry {
+  const entries = entriesOf(target);
+  const found = (name === null ? target.gate : entries).find(
+    ({ scenario }) => scenario.name === (name ?? scenario.name),
+  );
+  if (found !== undefined) return found;
+  if (name !== null && (existsSync(name) || /\.(ya?ml|json)$/.test(name)))
+    return { scenario: target.parse(readText(name), { file: name, nodes }) };
+  const names = new Set(entries.map(({ scenario }) => scenario.name));
+  const problem = name === null ? 'the target has no gate' : `unknown scenario ${name}`;
+  throw new UsageError(`${problem}; name a file, or one of ${[...names].join(', ')}`);
 }
 
-function scenarioOf({ scenario: given, from, rounds }: RunCommand): Scenario {
-  const scenario = given ?? '';
-  const isUpgrade = scenario === 'rolling-upgrade';
-  if (from !== undefined) {
-    if (!isUpgrade) throw new UsageError('only rolling-upgrade takes --from');
-    if (rounds > 1) throw new UsageError('a cluster can be upgraded only once; leave out --rounds');
-    return rollingUpgrade(from);
+/** The gate first, then the other scenarios. */
+function entriesOf({ gate, scenarios }: Target): readonly GateEntry[] {
+  const others = [...(scenarios?.values() ?? [])].filter(
+    (one) => !gate.some(({ scenario }) => scenario === one),
+  );
+  return [...gate, ...others.map((scenario) => ({ scenario }))];
+}
+
+async function performExplore(
+  command: ExploreCommand,
+  builtIn: Target,
+  signal: AbortSignal,
+): Promise<number> {
+  const options = { ...command, ...optionsOf(command.results, signal) };
+  if (command.target === undefined && (command.compose.length > 0 || IS_PACKAGED)) {
+    options.target = path.join(command.out, 'target.yml');
+    if (existsSync(options.target))
+      throw new UsageError(`${options.target} exists; explore it with --target, or choose another --out`);
+    const { progress } = options;
+    progress(`wrote ${(await scaffold(command.compose, command.out, { signal, progress })).join(' and ')}`);
   }
-  if (isUpgrade) print('Without --from IMAGE there is no other version, so this is a rolling-restart.');
-  if (!SCENARIOS.has(scenario) && !/\.(ya?ml|json)$/.test(scenario))
-    throw new UsageError(`unknown scenario ${scenario}; scenarios are ${[...SCENARIOS.keys()].join(', ')}`);
-  return SCENARIOS.get(isUpgrade ? 'rolling-restart' : scenario) ?? readOwnScenario(scenario);
+  const { exitCode, explored } = await explore(await targetOf(options, builtIn, readCheckedTarget), options);
+  addToJson(explored);
+  return exitCode;
 }
 
-async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {
+async function performReplay(command: ReplayCommand, builtIn: Target, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
-  const target = await targetOfRun(command, readResults(directory));
+  const target = await targetOfRun(command, builtIn, readResults(directory));
   const options = { ...optionsOf(command.results, signal), ...recordedIn(directory), target };
   return told(await runAndReport(options));
 }
 
-async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
+async function performShrink(command: ShrinkCommand, builtIn: Target, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
   const results = readResults(directory);
   const { verdict } = results;
   const failed = failedIn(results);
   if (verdict !== 'fail' || failed.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
-  const target = await targetOfRun(command, results);
+  const target = await targetOfRun(command, builtIn, results);
   const resultsIn = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
   const options = {
     ...optionsOf(command.results, signal),
@@ -159,14 +191,18 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   if (shrunk.smallest === null) return exitCode;
   for (const step of shrunk.schedule.steps) print(`  ${oneLine(JSON.stringify(step))}`);
   const smallest = oneLine(path.relative(process.cwd(), shrunk.smallest.directory));
-  print(`${PROGRAM} replay ${smallest}${command.target === null ? '' : ` --target ${command.target}`}`);
+  print(`${PROGRAM} replay ${smallest}${command.target === undefined ? '' : ` --target ${command.target}`}`);
   return exitCode;
 }
 
-function list(): string {
-  const gate = new Map(GATE.map(({ scenario, quick }) => [scenario.name, quick ? 'quick' : 'gate']));
-  return [...SCENARIOS.values()]
-    .map(({ name, says }) => `${name.padEnd(18)} ${(gate.get(name) ?? '').padEnd(6)} ${says}`)
+function list(target: Target): string {
+  const markOf = (entry: GateEntry): string =>
+    entry.quick ? 'quick' : target.gate.includes(entry) ? 'gate' : '';
+  return entriesOf(target)
+    .map(
+      (entry) =>
+        `${entry.scenario.name.padEnd(18)} ${markOf(entry).padEnd(6)} ${oneLine(entry.scenario.says)}`,
+    )
     .join('\n');
 }
 
@@ -176,11 +212,12 @@ function list(): string {
  */
 async function targetOfRun(
   { command, target }: ReplayCommand | ShrinkCommand,
+  builtIn: Target,
   results: Results,
 ): Promise<Target> {
-  if (isOfTarget(results) === (target !== null)) return target === null ? LATTICE : readTarget(target);
+  if (isOfTarget(results) === (target !== undefined)) return targetOf({ command, target }, builtIn);
   throw new UsageError(
-    target === null
+    target === undefined
       ? `${command} of an experiment needs --target FILE. A target runs code, so name one that you trust`
       : `${command} of a scenario has no option --target`,
   );

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../../test/support/directory.ts';
 
-const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../lattice/main.ts', import.meta.url));
 const LIMIT_MS = 120_000;
 
 it(
@@ -19,7 +19,6 @@ it(
 
 it.each([
   ['', ['--cluster', 'containers']],
-  ['', ['run', 'rolling-upgrade', '--from', 'old:1']],
   ['true', []],
 ])(
   'is an error with CI=%j and %j',

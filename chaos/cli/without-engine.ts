@@ -1,20 +1,21 @@
 /** Without a Docker engine, the lab runs on processes. It says so first and last, since processes prove less. */
 import type { Command } from './command-options.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
+import type { Target } from '../core/target.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
 
 /** @param command one whose backend the user did not choose. @returns the exit code */
 export async function withFallback(
   command: Command,
+  builtIn: Target,
   perform: (command: Command) => Promise<number>,
 ): Promise<number> {
-  const needsImage = command.command === 'run' && command.from !== undefined;
   if (
     !('backend' in command) ||
     command.backend !== 'containers' ||
     ('target' in command && command.target !== undefined) ||
-    needsImage ||
+    builtIn.backends?.includes('processes') !== true ||
     isEngineRequired()
   )
     return perform(command);

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../../test/support/directory.ts';
 
-const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../lattice/main.ts', import.meta.url));
 const LIMIT_MS = 60_000;
 const SHOP = {
   name: 'shop',

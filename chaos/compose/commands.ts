@@ -1,5 +1,4 @@
 /** The commands of the lab that concern targets. Each returns its exit code. */
-import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { UsageError } from '../core/util/usage-error.ts';
@@ -11,25 +10,12 @@ import { addToJson } from '../core/util/json-output.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { FILES, RunUnreadableError } from '../core/run/run-directory.ts';
-import type { GateEntry } from '../core/target.ts';
 import { jsonSchemaOf } from '../core/scenario/file.ts';
 import { ANY_TARGET } from './dialect.ts';
 import { readCheckedTarget } from './open.ts';
-import type { FileTarget } from './open.ts';
 import { scaffold } from './scaffold.ts';
-import { randomScenario, readScenario } from './scenarios.ts';
 import { TargetFile } from './target.ts';
 import type { Op } from '../core/history/op.ts';
-
-/** @param name a scenario of the target's gate, `random`, or a file; null: the first of the gate */
-export function entryOf({ gate, description }: FileTarget, name: string | null): GateEntry {
-  const found = gate.find(({ scenario }) => name === null || scenario.name === name);
-  if (found !== undefined) return found;
-  if (name === 'random') return { scenario: randomScenario(description) };
-  if (name !== null && existsSync(name)) return { scenario: readScenario(name, description) };
-  const names = [...gate.map(({ scenario }) => scenario.name), 'random'].join(', ');
-  throw new UsageError(`name the file of an experiment, or one of the target's: ${names}`);
-}
 
 /** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
 export async function checkTarget(file: string): Promise<number> {

@@ -1,4 +1,5 @@
 /** A target file as a target of the lab: each run gets a new copy of its compose project. */
+import { inspect } from 'node:util';
 import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { ensureFaultsImage } from '../backends/docker/image.ts';
@@ -6,30 +7,27 @@ import { preparationFor } from '../faults/registry.ts';
 import { REDACTED } from '../core/util/secrets.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Opened, OpenOptions, Target } from '../core/target.ts';
+import { importTarget, isTargetModule } from '../core/target-module.ts';
 import { CLAIMS } from './claims.ts';
 import { TargetCluster } from './cluster.ts';
 import { dialectOf } from './dialect.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
 import { readProject } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
-import { readGate, readScenario } from './scenarios.ts';
+import { randomScenario, readGate, readScenario } from './scenarios.ts';
 import { environmentOf, readDescription, scaled } from './target.ts';
 import type { Description } from './target.ts';
 import { fill } from './template.ts';
 import type { Variables } from './template.ts';
 
-export interface FileTarget extends Target {
-  readonly name: string;
-  readonly description: Description;
-}
-
-/** Reads the target, its adapter and the scenarios of its gate. @throws BadFileError */
-export async function readTarget(file: string): Promise<FileTarget> {
-  return targetOf(await readDescription(file));
+/** Reads a target file with its adapter and the scenarios of its gate, or imports a module. @throws BadFileError */
+export async function readTarget(file: string): Promise<Target> {
+  return isTargetModule(file) ? importTarget(file) : targetOf(await readDescription(file));
 }
 
 /** Also reads the compose files, which say which nodes have no network of their own. @throws BadFileError */
-export async function readCheckedTarget(file: string): Promise<FileTarget> {
+export async function readCheckedTarget(file: string): Promise<Target> {
+  if (isTargetModule(file)) return importTarget(file);
   const description = await readDescription(file);
   const env = environmentOf(description, { ...description.variables, secret: 'secret' });
   const project = await readProject(description, 'check', { env });
@@ -38,14 +36,23 @@ export async function readCheckedTarget(file: string): Promise<FileTarget> {
 }
 
 /** @param stableMs see `TargetDriver`. @throws BadFileError */
-export function targetOf(description: Description, stableMs?: number): FileTarget {
+export function targetOf(description: Description, stableMs?: number): Target {
+  const schema = dialectOf(description, stableMs);
+  const gate = readGate(description);
+  const scenarios = [...gate.map(({ scenario }) => scenario), randomScenario(description)];
   return {
-    ...dialectOf(description, stableMs),
+    ...schema,
     environment: describeEnvironment,
     name: description.name,
-    description,
     properties: [...Object.keys(CLAIMS), 'stays-up'],
-    gate: readGate(description),
+    gate,
+    scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
+    builderOf: (nodes) => {
+      const { services, servers } = schema.layout(nodes);
+      const serving = [...services].flatMap(([name, [one = '']]) => (servers.includes(one) ? name : []));
+      const scales = nodes === null ? [] : serving.map((name) => `.scale('${name}', ${nodes})`);
+      return `Lab.target(${inspect(description.file)})${scales.join('')}`;
+    },
     parse: (source, { file, nodes }) =>
       readScenario(file, description, { nodes: nodes ?? undefined }, source),
     open: (options) => open(scaled(description, options.nodes), options),

@@ -34,6 +34,7 @@ replace('./cluster.ts', () => ({ TargetCluster: blurtingCluster }));
 const { targetOf } = await import('./open.ts');
 const runner = await import('../core/run/run.ts');
 const { judgeAgain } = await import('../pack/judge-again.ts');
+const { LATTICE } = await import('../lattice/target.ts');
 
 it.each(['works', 'fails'])('have no secrets if the start %s', async (start) => {
   const { directory } = await run({ ...FIELDS.variables, start });
@@ -74,7 +75,7 @@ it('show a read that succeeded after the last fault, however late, and are judge
     99,
   );
   expect(results).toMatchObject({ scenario: 'shop/kill', verdict: 'pass' });
-  expect((await judgeAgain(directory)).differences).toEqual([]);
+  expect((await judgeAgain(directory, { builtIn: LATTICE })).differences).toEqual([]);
 });
 
 function run(

@@ -43,6 +43,7 @@ export function randomScenario(description: Description): Scenario {
   const properties = propertiesOf([description, description.claims['availability'] ? { except } : {}]);
   return scheduled({
     name: 'random',
+    isRandom: true,
     says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
     ...properties,
     steps: drawFaults,

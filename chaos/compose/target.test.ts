@@ -7,7 +7,7 @@ import { BadFileError, parseText } from '../core/util/files.ts';
 import { readTarget } from './open.ts';
 import { Project } from './project.ts';
 import { randomScenario, readScenario } from './scenarios.ts';
-import { TargetFile } from './target.ts';
+import { readDescription, TargetFile } from './target.ts';
 import { scheduleOf } from '../core/run/run.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
@@ -86,7 +86,7 @@ describe('a network fault', () => {
     writeFileSync(file, SHOP.replace('services:', more));
     const services = { app: { network_mode: 'service:pod' }, batch: { network_mode: 'none' } };
     const project = Project.parse({ name: 'shop', services });
-    const description = { ...(await readTarget(file)).description, project };
+    const description = { ...(await readDescription(file)), project };
     const source = `name: e\nsteps:\n  - kill: app\n  - { ${step} }`;
     return readScenario('e.yml', description, {}, source);
   }
@@ -126,7 +126,7 @@ describe('a scenario of a target', () => {
     writeFileSync(path.join(directory, 't.yml'), SHOP);
     writeFileSync(path.join(directory, 'e.yml'), `name: e\nhypothesis: it holds\nsteps:\n${steps}`);
     const target = await readTarget(path.join(directory, 't.yml'));
-    const { description } = target;
+    const description = await readDescription(path.join(directory, 't.yml'));
     const scenario = isRandom
       ? randomScenario(description)
       : readScenario(path.join(directory, 'e.yml'), description);

@@ -1,4 +1,4 @@
-/** A target is a system that the lab can break. The lattice is one, and so is a compose project with a target file. */
+/** A target is a system that the lab can break. A target file describes one, and a plug-in implements one. */
 import type { ClusterOptions, LabBackend } from './cluster.ts';
 import type { Secrets } from './util/secrets.ts';
 import type { Environment } from './run/results.ts';
@@ -7,7 +7,7 @@ import type { AnyCluster } from './lab.ts';
 import type { TargetSchema, Scenario } from './scenario/scenario.ts';
 
 export interface Target extends TargetSchema {
-  /** as results name it; absent: the lattice */
+  /** as results name it; absent only in the program's built-in target, so that no other can pass for it */
   readonly name?: string;
   /** the columns of the gate's table: promises, or the names of checkers */
   readonly properties: readonly string[];
@@ -15,6 +15,18 @@ export interface Target extends TargetSchema {
   readonly translations?: Readonly<Record<string, string>>;
   /** the scenarios that must pass, in their order */
   readonly gate: readonly GateEntry[];
+  /** those that `run` finds by name and `list` prints; default: those of the gate */
+  readonly scenarios?: ReadonlyMap<string, Scenario>;
+  /** default: only containers */
+  readonly backends?: readonly LabBackend[];
+  /** the least that a user may ask for; default 1 */
+  readonly nodesMin?: number;
+  /** roles of ports that `explore` may cut alone; default: it cuts all at once */
+  readonly peerPorts?: readonly string[];
+  /** How many rounds give enough samples for --strict-timing. Absent: the target has no time budgets. */
+  strictRounds?(scenario: Scenario, backend: LabBackend): number;
+  /** The code that names it in a test that `explore` writes, such as `Lab.target('t.yml')`. null: no test. */
+  builderOf?(nodes: number | null, backend: LabBackend): string | null;
   /** A scenario from the text of a file. @param about `file`: its name in messages. @throws BadFileError */
   parse(source: string, about: { readonly file: string; readonly nodes: number | null }): Scenario;
   /** Cleans up if it fails. @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */

@@ -1,16 +1,14 @@
 /** `explore`: searches a target for a schedule that breaks a claim, and writes it as a scenario and as a jest test. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { inspect } from 'node:util';
 import { UsageError } from '../core/util/usage-error.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { readHistory } from '../core/history/read.ts';
 import { BadFileError, readText } from '../core/util/files.ts';
-import { IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
+import { PROGRAM } from '../core/util/program.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import type { Verdict } from '../core/verdict.ts';
-import { LATTICE } from '../lattice/target.ts';
 import { prefixed, table } from '../report/text.ts';
 import { checkersOf } from '../core/run/judgement.ts';
 import { FILES, newRunId } from '../core/run/run-directory.ts';
@@ -19,8 +17,6 @@ import type { RunOptions } from '../core/run/run.ts';
 import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
-import { readCheckedTarget } from '../compose/open.ts';
-import { scaffold } from '../compose/scaffold.ts';
 import { choicesOf, inWords, KINDS, MOMENTS } from './draw.ts';
 import type { Drawn, KindName } from './draw.ts';
 import { OF_LIVENESS, Search } from './search.ts';
@@ -30,9 +26,8 @@ import type { Frame } from './written.ts';
 import { LAB, FAULT } from '../core/history/events.ts';
 
 export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | 'seed'> {
-  /** With neither, it is the lattice; in the package, the compose project of this directory. */
+  /** the target's file; absent: it is the built-in one */
   readonly target?: string | undefined;
-  readonly compose: readonly string[];
   readonly budgetMs: number;
   /** default: all */
   readonly kinds?: readonly KindName[] | undefined;
@@ -60,11 +55,10 @@ const RECOVERY_MS_MIN = 60_000;
 
 /** Prints what it has covered and found, also after an interruption. @returns the exit code, and the same as data */
 export async function explore(
+  target: Target,
   options: Options,
 ): Promise<{ readonly exitCode: number; readonly explored: Explored }> {
   const { nodes, seed, signal, progress } = options;
-  const file = await targetFileOf(options);
-  const target = file === null ? LATTICE : await readCheckedTarget(file);
   const { frame, checkers } = frameOf(target, options);
   const parse = (steps: readonly Drawn[], own: number): Scenario =>
     target.parse(scenarioText('explored', steps, own, frame), { file: 'explore', nodes });
@@ -79,7 +73,7 @@ export async function explore(
     ...options,
     choices,
     hasDataClaims: checkers.some((name) => !OF_LIVENESS.includes(name)),
-    ports: target === LATTICE ? target.layout(nodes).ports : [],
+    ports: target.peerPorts ?? [],
     now: () => performance.now() - startedAt,
     attempt: (steps, own) =>
       attempt(steps, { ...options, target, resultsIn, seed: own, scenario: parse(steps, own) }),
@@ -89,7 +83,7 @@ export async function explore(
   });
   const { attempts, failure } = search;
   const covered = attempts.flatMap(({ proven }) => proven);
-  const subject = subjectOf(target, file, options);
+  const subject = subjectOf(target, options);
   const explored: Explored = {
     verdict: signal.aborted ? 'interrupted' : search.verdict,
     seed,
@@ -113,16 +107,6 @@ export async function explore(
   ];
   console.log(lines.join('\n'));
   return { exitCode: EXIT_CODES[explored.verdict], explored };
-}
-
-/** @returns null for the lattice */
-async function targetFileOf({ target, compose, out, signal, progress }: Options): Promise<string | null> {
-  if (target !== undefined || (compose.length === 0 && !IS_PACKAGED)) return target ?? null;
-  const file = path.join(out, 'target.yml');
-  if (existsSync(file))
-    throw new UsageError(`${file} exists; explore it with --target, or choose another --out`);
-  progress(`wrote ${(await scaffold(compose, out, { signal, progress })).join(' and ')}`);
-  return file;
 }
 
 /** @throws BadFileError for a variable that the target does not have */
@@ -201,19 +185,16 @@ async function attempt(
 }
 
 /** How a scenario file and a test name the system. `builder` is null if the API cannot start it. */
-function subjectOf(target: Target, file: string | null, { nodes, backend }: Options) {
-  const flags = Object.entries({ target: file, nodes, cluster: backend === 'containers' ? null : backend });
-  const { services, servers } = target.layout(nodes);
-  const serving = [...services].flatMap(([name, [one = '']]) => (servers.includes(one) ? name : []));
-  const calls = [
-    file === null ? "Lab.compose('docker-compose.yml').use(lattice)" : `Lab.target(${inspect(file)})`,
-    ...(nodes === null ? [] : file === null ? ['node'] : serving).map((name) => `scale('${name}', ${nodes})`),
-    ...(backend === 'processes' ? ["on('processes')"] : []),
-  ];
+function subjectOf(target: Target, { target: file, nodes, backend }: Options) {
+  const flags = Object.entries({
+    target: file ?? null,
+    nodes,
+    cluster: backend === 'containers' ? null : backend,
+  });
   return {
-    name: target.name ?? 'lattice',
+    name: target.name ?? 'explored',
     flags: flags.flatMap(([name, value]) => (value === null ? [] : `--${name} ${value}`)),
-    builder: backend === 'simulated' ? null : calls.join('.'),
+    builder: target.builderOf?.(nodes, backend) ?? null,
   };
 }
 

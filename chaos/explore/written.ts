@@ -40,7 +40,7 @@ export function testText(failure: Failure, frame: Frame, builder: string, isType
     ? (names: string) => `import { ${names} } from 'aethel-chaos';\nimport 'aethel-chaos/jest';`
     : (names: string) => `const { ${names} } = require('aethel-chaos');\nrequire('aethel-chaos/jest');`;
   return `// Written by aethel-chaos explore. It failed again in ${repeated.failed} of ${repeated.of} runs.
-${imports(builder.includes('use(lattice)') ? 'Lab, lattice' : 'Lab')}
+${imports(['Lab', ...(/(?<=\.use\()\w+/.exec(builder) ?? [])].join(', '))}
 
 test(${code(`${claim} holds under: ${inWords(steps)}`)}, async () => {
   const lab = await ${builder}

@@ -98,8 +98,8 @@ export const TRANSLATIONS: Translations = {
     'restaura um nó de uma cópia antiga e apaga dois: w=majority vale, e os novos esperam pelos dados',
   'restarts node by node while clients write: the others serve, and nothing is lost':
     'reinicia nó por nó durante escritas: os outros atendem, e nada se perde',
-  'starts another image (--from) and upgrades node by node while clients write: nothing is lost':
-    'inicia outra imagem (--from) e atualiza nó por nó durante escritas: nada se perde',
+  'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost':
+    'inicia outra imagem (--var from=IMAGE) e atualiza nó por nó durante escritas: nada se perde',
   'changes the cluster key while clients write: no write fails, and nothing is lost':
     'troca a chave do cluster durante escritas: nenhuma escrita falha, e nada se perde',
   'kills a node, then one that is cut off: the others continue, and no write is lost':

@@ -6,11 +6,12 @@ import { preparationFor } from '../faults/registry.ts';
 import { PromiseId } from '../core/util/promises.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Target } from '../core/target.ts';
-import { readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import { checkersOf } from '../core/run/judgement.ts';
+import { budgets, STRICT_SAMPLES } from './checkers/budgets.ts';
 import { DIALECT, workloadOf } from './dialect.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
 import { TRANSLATIONS } from './portuguese.ts';
-import { GATE } from './scenarios/index.ts';
+import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
 
 /** Options of every cluster, such as another program than the node. `ledger`: another program than the ledger. */
 export type Build = Partial<OpenOptions> & { readonly ledger?: string };
@@ -22,8 +23,20 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     environment: describeEnvironment,
     properties: PromiseId.options,
     gate: GATE,
+    scenarios: SCENARIOS,
+    backends: ['containers', 'processes', 'simulated'],
+    nodesMin: 3,
+    peerPorts: DIALECT.layout(null).ports,
+    // A round gives at least one sample of each time. The simulator is always exact.
+    strictRounds: (scenario, backend) =>
+      backend !== 'simulated' && checkersOf(DIALECT, scenario).includes(budgets) ? STRICT_SAMPLES : 1,
+    builderOf: (nodes, backend) => {
+      const scale = nodes === null ? '' : `.scale('node', ${nodes})`;
+      const on = backend === 'processes' ? ".on('processes')" : '';
+      return backend === 'simulated' ? null : `Lab.compose('docker-compose.yml').use(lattice)${scale}${on}`;
+    },
     translations: TRANSLATIONS,
-    parse: (source, { file, nodes }) => scenarioOf(readScenarioFile(file, DIALECT, nodes, source)),
+    parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
     open: async ({ backend, nodes, schedule, ...options }) => {
       const prepare = preparationFor(specsOf(schedule));
       const count = DIALECT.layout(nodes).nodes.length;

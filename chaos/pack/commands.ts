@@ -4,19 +4,34 @@ import { existsSync, realpathSync, statSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
-import type { PackCommand, VerifyCommand } from '../cli/command-options.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { oneLine } from '../report/text.ts';
 import { findRun, readRunOrGate } from '../core/run/run-directory.ts';
 import { hasEndedEarly } from './judge-again.ts';
+import type { Targets } from './judge-again.ts';
 import { loadKey } from './key.ts';
 import { PackRefusedError } from './open.ts';
 import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 
+export interface PackOptions {
+  readonly run: string;
+  readonly results: string;
+  readonly key: string;
+  /** null: beside the run's directory */
+  readonly out: string | null;
+}
+
+export interface VerifyOptions {
+  readonly pack: string;
+  readonly trust: string | null;
+  /** only a pack with all scenarios of the built-in target's gate passes */
+  readonly needsWholeGate: boolean;
+}
+
 /** Signs what the directory holds, and judges nothing. */
-export async function performPack(command: PackCommand): Promise<number> {
+export async function performPack(command: PackOptions): Promise<number> {
   const directory = findRun(command.run, command.results);
   const file = command.out ?? `${directory}.evidence.tar.gz`;
   const place = realPlaceOf(file);
@@ -38,11 +53,14 @@ export async function performPack(command: PackCommand): Promise<number> {
   }
 }
 
-export async function performVerify({ pack, trust, needsWholeGate }: VerifyCommand): Promise<number> {
+export async function performVerify(
+  { pack, trust, needsWholeGate }: VerifyOptions,
+  targets: Targets,
+): Promise<number> {
   if (!existsSync(pack)) throw new UsageError(`there is no file ${pack}`);
   try {
-    const verified = await verifyPack(pack, trust);
-    process.stdout.write(renderVerified(verified, trust !== null));
+    const verified = await verifyPack(pack, trust, targets);
+    process.stdout.write(renderVerified(verified, trust !== null, targets.builtIn));
     const isTooLittle = needsWholeGate && !verified.isWholeGate;
     if (isTooLittle) console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');
     // A run that ended early may be a failed run that the packer has cut. A script must not take that for a pass.

@@ -13,8 +13,8 @@ import type { Results } from '../core/run/results.ts';
 import { ANY_TARGET } from '../compose/dialect.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../core/run/run-directory.ts';
 import { checkersOf, Judgement as HistoryJudgement } from '../core/run/judgement.ts';
-import { DIALECT } from '../lattice/dialect.ts';
-import { SCENARIOS } from '../lattice/scenarios/index.ts';
+import type { TargetSchema } from '../core/scenario/scenario.ts';
+import type { Target } from '../core/target.ts';
 import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
 import { differencesOfSteps, isSame } from './shipped.ts';
 import { readTrouble } from '../core/run/trouble.ts';
@@ -30,20 +30,34 @@ export interface Judgement {
   readonly differences: readonly string[];
 }
 
+/** Whose checkers judge a run. */
+export interface Targets {
+  /** for runs that name no target */
+  readonly builtIn: Target;
+  /** for the others; default: the checkers that every target file has */
+  readonly named?: TargetSchema;
+}
+
 /** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes. */
 const WATCHING: ReadonlySet<string> = new Set(['run', 'status', 'unreachable', 'root']);
 
 /** Throws RunUnreadableError. */
-export async function judgeAgain(directory: string): Promise<Judgement> {
+export async function judgeAgain(
+  directory: string,
+  { builtIn, named = ANY_TARGET }: Targets,
+): Promise<Judgement> {
   const results = readResults(directory);
   const { proofs } = readEvidence(directory);
   const { interrupted, cleanUp } = results;
   const file = path.join(directory, FILES.history);
-  const again = await readAgain(file, results).catch((error: unknown) => {
-    if (error instanceof HistoryUnreadableError)
-      throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
-    throw error;
-  });
+  const shipped = isOfTarget(results) ? undefined : builtIn.scenarios?.get(results.scenario);
+  const again = await readAgain(file, results, isOfTarget(results) ? named : builtIn).catch(
+    (error: unknown) => {
+      if (error instanceof HistoryUnreadableError)
+        throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
+      throw error;
+    },
+  );
   const { checks, faults } = again;
   const troubles = results.troubles.map(readTrouble);
   const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
@@ -61,8 +75,13 @@ export async function judgeAgain(directory: string): Promise<Judgement> {
     differences: [
       ...differencesOfHistory(again, results),
       ...differencesOfName(results),
-      ...differencesOfSteps(directory, { ...results, verdict }, again.faultLines),
-      ...differencesOfProperties(propertiesOf(again.begun[0]), results),
+      ...(shipped === undefined
+        ? []
+        : differencesOfSteps(directory, { ...results, verdict }, again.faultLines, {
+            target: builtIn,
+            scenario: shipped,
+          })),
+      ...differencesOfProperties(propertiesOf(again.begun[0]), results, shipped),
       ...(isUnsupported && !again.mayBeUnsupported
         ? ['it says unsupported, but its history was played']
         : []),
@@ -96,14 +115,11 @@ interface Again {
 }
 
 /** One pass over the history. */
-async function readAgain(file: string, results: Results): Promise<Again> {
+async function readAgain(file: string, results: Results, target: TargetSchema): Promise<Again> {
   const begun: Again['begun'][number][] = [];
   let judgement: HistoryJudgement | null = null;
   const judgementOf = (): HistoryJudgement =>
-    (judgement ??= new HistoryJudgement(
-      checkersOf(isOfTarget(results) ? ANY_TARGET : DIALECT, propertiesOf(begun[0])),
-      results.nodes,
-    ));
+    (judgement ??= new HistoryJudgement(checkersOf(target, propertiesOf(begun[0])), results.nodes));
   let mayBeUnsupported = true;
   const faultLines: OpOf<typeof FAULT>[] = [];
   for await (const op of readHistory(file)) {
@@ -130,10 +146,13 @@ function propertiesOf(begun: Again['begun'][number] | undefined): Properties {
 }
 
 /** A run is judged by what it recorded. Under the name of a shipped scenario, that must be what the lab ships. */
-function differencesOfProperties(recorded: Properties, results: Results): readonly string[] {
+function differencesOfProperties(
+  recorded: Properties,
+  results: Results,
+  shipped?: Properties,
+): readonly string[] {
   const shown = (results.exceptions ?? []).map(({ checker, reason }) => [checker, reason]);
-  const { claims, exceptions } =
-    (isOfTarget(results) ? undefined : SCENARIOS.get(results.scenario)) ?? recorded;
+  const { claims, exceptions } = shipped ?? recorded;
   return [
     ...(isSame(shown, Object.entries(recorded.exceptions)) ? [] : ['its exceptions differ from the history']),
     ...(isSame({ claims, exceptions }, recorded)

@@ -1,15 +1,11 @@
 /** A run that passed under the name of a shipped scenario must have played that scenario's steps. */
 import { isDeepStrictEqual } from 'node:util';
-import { DIALECT } from '../lattice/dialect.ts';
-import { SCENARIOS } from '../lattice/scenarios/index.ts';
-import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
+import type { RunOptions } from '../core/run/run.ts';
 import { readOrder } from '../core/run/run-directory.ts';
 import type { OpOf } from '../core/history/op.ts';
 import { FAULT } from '../core/history/events.ts';
 
-/** Their steps depend on what the machine supports, or on an image that the user names. None is in the gate. */
-const UNPREDICTABLE = ['random', 'ledger-random', 'rolling-upgrade'];
 /** The times of a history are rounded. */
 const ROUNDING_MS = 1;
 
@@ -18,11 +14,12 @@ export function differencesOfSteps(
   directory: string,
   results: Results,
   faults: readonly OpOf<typeof FAULT>[],
+  { target, scenario }: Pick<RunOptions, 'target' | 'scenario'>,
 ): readonly string[] {
   const { scenario: name, verdict, seed, rounds, nodes } = results;
-  const scenario = isOfTarget(results) || UNPREDICTABLE.includes(name) ? undefined : SCENARIOS.get(name);
-  if (scenario === undefined || verdict !== 'pass') return [];
-  const layout = DIALECT.layout(nodes.length);
+  // Such steps depend on the machine, or on what the user names.
+  if (scenario.isRandom === true || scenario.withVariables !== undefined || verdict !== 'pass') return [];
+  const layout = target.layout(nodes.length);
   const wanted = scenario.schedule({ layout, seed, rounds, durationMs: null, supports: () => null });
   const planned = wanted.steps.filter((step) => step.do === 'fault');
   const wasPlayed = planned.every(({ id, spec, holdMs }) => {

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { LATTICE } from '../lattice/target.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { ANY_TARGET } from '../compose/dialect.ts';
 import { recoveryFrom } from '../core/history/measures.ts';
@@ -27,7 +28,7 @@ describe('the pack of the gate of a target', () => {
   it('passes with a claim that breaks as known, and says so', async () => {
     const verified = await verifiedGate(['stays-up']);
     expect(verified.manifest.verdict).toBe('pass');
-    expect(renderVerified(verified, false)).toMatch(/db\/crash .* FAIL .* known to break stays-up/);
+    expect(renderVerified(verified, false, LATTICE)).toMatch(/db\/crash .* FAIL .* known to break stays-up/);
   });
 
   it('fails with a claim that is not known to break', async () => {
@@ -70,7 +71,7 @@ describe('the pack of an experiment', () => {
   });
 
   it('says that the packer chose the claims, and prints them on one line', async () => {
-    const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), false);
+    const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), false, LATTICE);
     expect(text).toContain("the packer's own claims; known to break stays-up, x VERIFIED\n");
     expect(text).not.toContain('PARTIAL');
   });
@@ -87,7 +88,7 @@ async function verifiedGate(breaks: readonly string[], forge = (_honest: GateRes
 async function verifiedPack(directory: string, packed: Parameters<typeof writePack>[1]) {
   const pack = path.join(newDirectory(), 'pack');
   writePack(directory, packed, loadKey(`${pack}.pem`), pack);
-  return verifyPack(pack, null);
+  return verifyPack(pack, null, { builtIn: LATTICE });
 }
 
 /** A system whose node crashes in the experiment `crash`. */

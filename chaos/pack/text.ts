@@ -2,12 +2,16 @@
 import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { oneLine, table } from '../report/text.ts';
-import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
+import type { Target } from '../core/target.ts';
 import { hasEndedEarly } from './judge-again.ts';
 import type { Verified } from './verify.ts';
 
 /** @param isTrusted the reader has named the signer's fingerprint */
-export function renderVerified({ manifest, signer, runs, missing }: Verified, isTrusted: boolean): string {
+export function renderVerified(
+  { manifest, signer, runs, missing }: Verified,
+  isTrusted: boolean,
+  builtIn: Target,
+): string {
   const { run, verdict, commit, dirty, packedAt, files } = manifest;
   const about = [
     `pack ${run}: the signature and the hashes of ${files.length} files are valid`,
@@ -27,13 +31,13 @@ export function renderVerified({ manifest, signer, runs, missing }: Verified, is
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
         String(results.calls.ok),
-        remarkOn(results, known?.breaks ?? []),
+        remarkOn(results, known?.breaks ?? [], builtIn),
       ]),
     ),
     ...(missing.length === 0
       ? []
       : [
-          `PARTIAL: ${missing.length} of the gate's ${GATE.length} scenarios are missing: ${missing.join(', ')}`,
+          `PARTIAL: ${missing.length} of the gate's ${builtIn.gate.length} scenarios are missing: ${missing.join(', ')}`,
         ]),
     ...linesOfEarly(runs),
     `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before${but}`,
@@ -58,7 +62,7 @@ function linesOfEarly(runs: Verified['runs']): readonly string[] {
   ];
 }
 
-function remarkOn(results: Results, breaks: readonly string[]): string {
-  if (!isOfTarget(results)) return SCENARIOS.has(results.scenario) ? '' : "the packer's own scenario";
+function remarkOn(results: Results, breaks: readonly string[], { scenarios }: Target): string {
+  if (!isOfTarget(results)) return scenarios?.has(results.scenario) ? '' : "the packer's own scenario";
   return `the packer's own claims${breaks.length === 0 ? '' : `; known to break ${breaks.join(', ')}`}`;
 }

@@ -1,5 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { LATTICE } from '../lattice/target.ts';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../core/run/results.ts';
 import { readTrouble } from '../core/run/trouble.ts';
@@ -10,7 +11,7 @@ import { verdictOf } from '../core/run/verdict.ts';
 import { mapValues } from '../compose/project.ts';
 import { loadKey } from './key.ts';
 import { renderVerified } from './text.ts';
-import { verifyPack } from './verify.ts';
+import { verifyPack, type Verified } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { LAB } from '../core/history/events.ts';
@@ -31,12 +32,12 @@ beforeAll(async () => {
 it('judges nothing that the trusted key has not signed', async () => {
   // Judging would refuse this pack for another reason.
   const broken = packed({ ...files, 'history.jsonl': 'nonsense\n' });
-  await expect(verifyPack(broken, 'f'.repeat(64))).rejects.toThrow('not by the trusted');
+  await expect(verify(broken, 'f'.repeat(64))).rejects.toThrow('not by the trusted');
 });
 
 describe('a pack that is judged again', () => {
   it('comes out as it was packed', async () => {
-    const { manifest, runs } = await verifyPack(packed(files), null);
+    const { manifest, runs } = await verify(packed(files), null);
     expect(runs.map(({ differences }) => differences)).toEqual([[]]);
     expect(manifest.verdict).toBe(runs[0]?.results.verdict);
   });
@@ -75,7 +76,7 @@ describe('a pack that is judged again', () => {
     const text = files[name] ?? '';
     expect(text).toContain(from);
     const changed = { ...files, [name]: text.replace(from, to) };
-    await expect(verifyPack(packed(changed), null)).rejects.toThrow(line);
+    await expect(verify(packed(changed), null)).rejects.toThrow(line);
   });
 
   it('of a simulated run that is relabelled is refused, though it is signed anew', async () => {
@@ -83,26 +84,26 @@ describe('a pack that is judged again', () => {
       Object.entries(files).map(([name, text]) => [name, text.replaceAll('processes', 'containers')]),
     );
     const refusal = 'it names containers and no container engine';
-    await expect(verifyPack(packed(relabelled), null)).rejects.toThrow(refusal);
+    await expect(verify(packed(relabelled), null)).rejects.toThrow(refusal);
   });
 
   it('with a false statement about its proofs is refused', async () => {
     const results = { ...(JSON.parse(files['results.json'] ?? '') as Results), unproven: 'no evidence' };
     const changed = { ...files, 'results.json': JSON.stringify(results) };
-    await expect(verifyPack(packed(changed), null)).rejects.toThrow('which fault is not proven');
+    await expect(verify(packed(changed), null)).rejects.toThrow('which fault is not proven');
   });
 
   it('with fewer proofs than faults is refused', async () => {
     const none = { ...files, 'evidence.json': '{"version":1,"proofs":[]}\n' };
-    await expect(verifyPack(packed(none), null)).rejects.toThrow('has another result');
+    await expect(verify(packed(none), null)).rejects.toThrow('has another result');
   });
 
   it('does not take the history of another run, or of none, for its own', async () => {
     const lines = (files['history.jsonl'] ?? '').split('\n');
     const nameless = { ...files, 'history.jsonl': lines.slice(1).join('\n') };
-    await expect(verifyPack(packed(nameless), null)).rejects.toThrow('the history does not name its run');
+    await expect(verify(packed(nameless), null)).rejects.toThrow('the history does not name its run');
     const twofold = { ...files, 'history.jsonl': [lines[0], ...lines].join('\n') };
-    await expect(verifyPack(packed(twofold), null)).rejects.toThrow('the history has 2 runs');
+    await expect(verify(packed(twofold), null)).rejects.toThrow('the history has 2 runs');
   });
 
   it('is unsupported only if its history ends before the first step', async () => {
@@ -123,21 +124,21 @@ describe('a pack that is judged again', () => {
         }),
       });
     const watched = JSON.stringify({ ...OBSERVED.root.op('00', 'a'), time: 1 });
-    await expect(verifyPack(relabelled([watched, '']), null)).resolves.toBeDefined();
+    await expect(verify(relabelled([watched, '']), null)).resolves.toBeDefined();
     const died = JSON.stringify({ ...LAB.died.op({ exitCode: 1, said: '' }, 'a'), time: 1 });
     for (const pack of [relabelled(played, results.calls), relabelled([died, ''])])
-      await expect(verifyPack(pack, null)).rejects.toThrow('says unsupported, but its history was played');
+      await expect(verify(pack, null)).rejects.toThrow('says unsupported, but its history was played');
   });
 
   it('is not unsupported if it has the proof of a fault', async () => {
     const forged = { ...cutShort('unsupported'), 'evidence.json': files['evidence.json'] ?? '' };
-    await expect(verifyPack(packed(forged), null)).rejects.toThrow('says unsupported, but has proofs');
+    await expect(verify(packed(forged), null)).rejects.toThrow('says unsupported, but has proofs');
   });
 
   it.each(['unsupported', 'inconclusive', 'error', 'interrupted'] as const)(
     'says that it could not judge a run that was cut short as %s',
     async (verdict) => {
-      const text = renderVerified(await verifyPack(packed(cutShort(verdict)), null), true);
+      const text = render(await verify(packed(cutShort(verdict)), null), true);
       expect(text).toMatch(
         /^NOT JUDGED: 1 of 1 runs ended early.*: node-kill\nA failed run .* look the same/m,
       );
@@ -151,11 +152,11 @@ describe('a pack that is judged again', () => {
     const environment = { ...results.environment, commit: fake };
     const changed = (more: object) =>
       packed({ ...files, 'results.json': JSON.stringify({ ...results, ...more }) });
-    const verified = await verifyPack(changed({ environment }), null);
-    const text = renderVerified({ ...verified, manifest: { ...verified.manifest, run: 'VERIFIED' } }, false);
+    const verified = await verify(changed({ environment }), null);
+    const text = render({ ...verified, manifest: { ...verified.manifest, run: 'VERIFIED' } }, false);
     expect(text).toContain('from VERIFIED [8m !');
     expect(text).not.toMatch(/^VERIFIED/m);
-    await expect(verifyPack(changed({ scenario: fake }), null)).rejects.toThrow('again, VERIFIED [8m !');
+    await expect(verify(changed({ scenario: fake }), null)).rejects.toThrow('again, VERIFIED [8m !');
   });
 
   it('cannot pass off weaker checks as those of a shipped scenario, nor hide an exception', async () => {
@@ -170,8 +171,8 @@ describe('a pack that is judged again', () => {
       return packed({ ...files, 'history.jsonl': history, 'results.json': changed });
     };
     const shipped = weakened('node-kill', [{ checker: 'lost-writes', reason }]);
-    await expect(verifyPack(shipped, null)).rejects.toThrow("other checks than the lab's node-kill");
-    await expect(verifyPack(weakened('mine', []), null)).rejects.toThrow('its exceptions differ');
+    await expect(verify(shipped, null)).rejects.toThrow("other checks than the lab's node-kill");
+    await expect(verify(weakened('mine', []), null)).rejects.toThrow('its exceptions differ');
   });
 
   it('makes a claim once', async () => {
@@ -181,28 +182,28 @@ describe('a pack that is judged again', () => {
       ...files,
       'results.json': JSON.stringify({ ...results, checks: [...results.checks, ...better] }),
     };
-    await expect(verifyPack(packed(twice), null)).rejects.toThrow('is judged twice');
+    await expect(verify(packed(twice), null)).rejects.toThrow('is judged twice');
   });
 
   it('names the source that its run names', async () => {
     const pack = packed(files, { commit: 'f'.repeat(40), dirty: false });
-    await expect(verifyPack(pack, null)).rejects.toThrow('different sources');
+    await expect(verify(pack, null)).rejects.toThrow('different sources');
   });
 
   it('has nothing in it that nobody judges', async () => {
     const more = { ...files, 'below/history.jsonl': '{}\n' };
-    await expect(verifyPack(packed(more), null)).rejects.toThrow('below is not part of a run');
+    await expect(verify(packed(more), null)).rejects.toThrow('below is not part of a run');
   });
 
   it('in a form that this lab cannot read names the source that it was packed from', async () => {
     const later = (files['results.json'] ?? '').replace('"version": 1', '"version": 1, "new": true');
-    const refused = verifyPack(packed({ ...files, 'results.json': later }), null);
+    const refused = verify(packed({ ...files, 'results.json': later }), null);
     await expect(refused).rejects.toThrow(/another version of the lab.* from 0123456789abcdef/);
   });
 
   it('without its evidence is refused', async () => {
     const { 'evidence.json': _gone, ...rest } = files;
-    await expect(verifyPack(packed(rest), null)).rejects.toThrow('evidence.json');
+    await expect(verify(packed(rest), null)).rejects.toThrow('evidence.json');
   });
 });
 
@@ -237,29 +238,29 @@ describe('the pack of a gate', () => {
   }
 
   it('comes out as it was packed', async () => {
-    const { runs } = await verifyPack(packed(gateOf({})), null);
+    const { runs } = await verify(packed(gateOf({})), null);
     expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kill']);
   });
 
   it('tells of its runs what they are', async () => {
     const known = { breaks: ['lost-writes'], verdict: 'pass' } as const;
     for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { succeeded: 200 }, { known }])
-      await expect(verifyPack(packed(gateOf(change)), null)).rejects.toThrow('disagrees with the run one');
+      await expect(verify(packed(gateOf(change)), null)).rejects.toThrow('disagrees with the run one');
   });
 
   it('has no scenario of a user, although a single run may have one', async () => {
     const renamed = (all: Record<string, string>): Record<string, string> =>
       mapValues(all, (text) => text.replaceAll('"node-kill"', '"node-kil"'));
-    const { runs } = await verifyPack(packed(renamed(files)), null);
+    const { runs } = await verify(packed(renamed(files)), null);
     expect(runs.map(({ results }) => results.scenario)).toEqual(['node-kil']);
     const gate = renamed(gateOf({}));
-    await expect(verifyPack(packed(gate), null)).rejects.toThrow('disagrees with the run one');
+    await expect(verify(packed(gate), null)).rejects.toThrow('disagrees with the run one');
   });
 
   it('has each of its runs in it, once', async () => {
     const { runs } = JSON.parse(gateOf({})['results.json'] ?? '') as GateResults;
-    await expect(verifyPack(packed(gateOf({}, ...runs)), null)).rejects.toThrow('one twice');
-    await expect(verifyPack(packed(gateOf({ directory: 'two' })), null)).rejects.toThrow(
+    await expect(verify(packed(gateOf({}, ...runs)), null)).rejects.toThrow('one twice');
+    await expect(verify(packed(gateOf({ directory: 'two' })), null)).rejects.toThrow(
       'not a run of this gate',
     );
   });
@@ -274,7 +275,7 @@ describe('the pack of a gate', () => {
   ])('with %s is refused', async (_what, change, refusal) => {
     const { runs } = JSON.parse(gateOf({})['results.json'] ?? '') as GateResults;
     const gate = gateOf({}, ...runs.map((run) => ({ ...run, directory: 'two' })));
-    await expect(verifyPack(packed({ ...gate, ...mapValues(below('two'), change) }), null)).rejects.toThrow(
+    await expect(verify(packed({ ...gate, ...mapValues(below('two'), change) }), null)).rejects.toThrow(
       refusal,
     );
   });
@@ -286,30 +287,29 @@ describe('the pack of a gate', () => {
   ])('is refused if a run has %s', async (_what, name, from, to, refusal) => {
     const gate = gateOf({});
     const changed = { ...gate, [name]: (gate[name] ?? '').replace(from, to) };
-    await expect(verifyPack(packed(changed), null)).rejects.toThrow(refusal);
+    await expect(verify(packed(changed), null)).rejects.toThrow(refusal);
   });
 
   it('is refused if a run has no history', async () => {
     const { 'one/history.jsonl': _gone, ...rest } = gateOf({});
-    await expect(verifyPack(packed(rest), null)).rejects.toMatchObject({ code: 'pack_refused' });
+    await expect(verify(packed(rest), null)).rejects.toMatchObject({ code: 'pack_refused' });
   });
 
   it('names the scenarios that it lacks', async () => {
-    const textOf = async (all: Record<string, string>) =>
-      renderVerified(await verifyPack(packed(all), null), false);
+    const textOf = async (all: Record<string, string>) => render(await verify(packed(all), null), false);
     expect(await textOf(gateOf({}))).toMatch(/^PARTIAL: .* missing: p2p-start, .* restarts, power-loss, /m);
     expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
   });
 
   it('cannot be replaced by one run that passed', async () => {
-    expect(await verifyPack(packed(files), null)).toMatchObject({ missing: [], isWholeGate: false });
+    expect(await verify(packed(files), null)).toMatchObject({ missing: [], isWholeGate: false });
   });
 
   it('leads nowhere else', async () => {
     const outside = `../${path.basename(place)}/made`;
     const gate = gateOf({ directory: outside });
     const alone = { 'results.json': gate['results.json'] ?? '' };
-    await expect(verifyPack(packed(alone), null)).rejects.toThrow('is not in it');
+    await expect(verify(packed(alone), null)).rejects.toThrow('is not in it');
   });
 });
 
@@ -379,7 +379,7 @@ async function honestRun(): Promise<Record<string, string>> {
     troubles: [],
   };
   write(draft);
-  const { checks } = await judgeAgain(directory);
+  const { checks } = await judgeAgain(directory, { builtIn: LATTICE });
   const { verdict, reasons } = verdictOf({
     checks,
     proofs: PROOFS,
@@ -417,4 +417,12 @@ function packed(
   const key = loadKey(path.join(place, 'key.pem'));
   writePack(directory, { run: 'run-1', verdict, environment: source ?? environment }, key, file);
   return file;
+}
+
+function verify(file: string, trusted: string | null): Promise<Verified> {
+  return verifyPack(file, trusted, { builtIn: LATTICE });
+}
+
+function render(verified: Verified, isTrusted: boolean): string {
+  return renderVerified(verified, isTrusted, LATTICE);
 }

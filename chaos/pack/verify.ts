@@ -10,11 +10,10 @@ import { toldByGate } from '../core/run/results.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import type { Verdict } from '../core/verdict.ts';
 import type { GateResults, Known, Results } from '../core/run/results.ts';
-import { GATE, SCENARIOS } from '../lattice/scenarios/index.ts';
 import { FILES, readGate } from '../core/run/run-directory.ts';
 import { comparedWith, verdictOfGate } from '../core/run/verdict.ts';
 import { judgeAgain } from './judge-again.ts';
-import type { Judgement } from './judge-again.ts';
+import type { Judgement, Targets } from './judge-again.ts';
 import type { Manifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './open.ts';
 import type { Opened } from './open.ts';
@@ -33,7 +32,7 @@ export interface Verified extends Opened {
 type Judgements = Pick<Verified, 'runs' | 'missing' | 'isWholeGate'>;
 
 /** @param trusted the fingerprint of the key that must have signed it; null: any. Throws PackRefusedError. */
-export async function verifyPack(file: string, trusted: string | null): Promise<Verified> {
+export async function verifyPack(file: string, trusted: string | null, targets: Targets): Promise<Verified> {
   const scratch = makeScratchDirectory('pack');
   const directory = path.join(scratch, 'pack');
   try {
@@ -46,7 +45,7 @@ export async function verifyPack(file: string, trusted: string | null): Promise<
           `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
       );
     // Files from outside may make a reader or a checker throw anything. That is a refusal, not a crash.
-    const judged = await judgeAll(directory, manifest).catch((error: unknown) => {
+    const judged = await judgeAll(directory, manifest, targets).catch((error: unknown) => {
       throw error instanceof PackRefusedError ? error : refusal(errorMessage(error));
     });
     const differing = judged.runs.find(({ differences }) => differences.length > 0);
@@ -58,22 +57,23 @@ export async function verifyPack(file: string, trusted: string | null): Promise<
   }
 }
 
-async function judgeAll(directory: string, manifest: Manifest): Promise<Judgements> {
+async function judgeAll(directory: string, manifest: Manifest, targets: Targets): Promise<Judgements> {
   const below = readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
   return existsSync(path.join(directory, FILES.history))
-    ? { runs: [await judgeOne(directory, manifest, below)], missing: [], isWholeGate: false }
-    : judgeGate(directory, manifest, below);
+    ? { runs: [await judgeOne(directory, manifest, below, targets)], missing: [], isWholeGate: false }
+    : judgeGate(directory, manifest, below, targets);
 }
 
 async function judgeOne(
   directory: string,
   manifest: Manifest,
   [spare]: readonly string[],
+  targets: Targets,
 ): Promise<Judgement> {
   if (spare !== undefined) throw new PackRefusedError(`${spare} is not part of a run`);
-  const judgement = await judgeAgain(directory);
+  const judgement = await judgeAgain(directory, targets);
   const { runId, environment } = judgement.results;
   if (runId !== manifest.run) throw new PackRefusedError(`its manifest names another run, ${manifest.run}`);
   checkSource(manifest, environment);
@@ -85,6 +85,7 @@ async function judgeGate(
   directory: string,
   manifest: Manifest,
   below: readonly string[],
+  targets: Targets,
 ): Promise<Judgements> {
   const gate = readGate(directory);
   if (gate.gateId !== manifest.run)
@@ -99,9 +100,12 @@ async function judgeGate(
   const judgements: Judged[] = [];
   for (const [i, { known, isRepeated, ...one }] of gate.runs.entries()) {
     const place = path.join(directory, one.directory);
-    const judgement = same(await judgeAgain(place), one.verdict);
+    const judgement = same(await judgeAgain(place, targets), one.verdict);
     const { results } = judgement;
-    if (!isDeepStrictEqual(toldByGate(results, one.directory), one) || !belongsTo(gate, results, known))
+    if (
+      !isDeepStrictEqual(toldByGate(results, one.directory), one) ||
+      !belongsTo(gate, results, known, targets)
+    )
       throw new PackRefusedError(`the gate disagrees with the run ${one.directory}`);
     if (!hasSourceOf(gate, results))
       throw new PackRefusedError(`the gate and its run ${one.directory} name different sources`);
@@ -121,7 +125,7 @@ async function judgeGate(
   if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false };
   const played = gate.runs.flatMap(({ scenario, isRepeated }) => (isRepeated ? [] : scenario));
   checkOnce(played);
-  const all = GATE.map(({ scenario }) => scenario.name);
+  const all = targets.builtIn.gate.map(({ scenario }) => scenario.name);
   const lacking = all.filter((name) => !played.includes(name));
   return { runs: judgements, missing: lacking, isWholeGate: lacking.length === 0 };
 }
@@ -132,11 +136,18 @@ function checkOnce(names: readonly string[]): void {
 }
 
 /** A target's experiment may have its own seed. It passes if it broke exactly the claims it is known to break. */
-function belongsTo(gate: GateResults, results: Results, known: Known | undefined): boolean {
+function belongsTo(
+  gate: GateResults,
+  results: Results,
+  known: Known | undefined,
+  { builtIn }: Targets,
+): boolean {
   if (results.backend !== gate.backend || results.target !== gate.target) return false;
   // A user's scenario chooses its own checkers, so it cannot be part of our gate.
   if (gate.target === undefined)
-    return known === undefined && results.seed === gate.seed && SCENARIOS.has(results.scenario);
+    return (
+      known === undefined && results.seed === gate.seed && builtIn.scenarios?.has(results.scenario) === true
+    );
   return known === undefined || comparedWith(known.breaks, results).verdict === known.verdict;
 }
 

@@ -9,7 +9,8 @@ export function labCommandsPage(): string {
   const overview = commands.map((one) => [`[${code(one.name())}](#${one.name()})`, one.description()]);
   return page("The lab's commands", [
     'Type `npm run chaos --` in a checkout. The [package](../../chaos/README.md) runs as `npx aethel-chaos`,\n' +
-      'and lacks the commands and options that need the lattice. A `<run>` is a directory of results, or `latest`.',
+      'and always needs `--target`. Without it, a checkout tests the lattice.\n' +
+      'A `<run>` is a directory of results, or `latest`.',
     table(['command', 'what it does'], overview),
     `\`\`\`text${EXITS}\n\`\`\``,
     ...commands.flatMap(sectionOf),

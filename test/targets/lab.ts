@@ -16,7 +16,7 @@ export async function lab(
   env: NodeJS.ProcessEnv = {},
 ): Promise<string> {
   const options = args[0] === 'new' ? [] : ['--seed', '1', '--results', path.join(scratch, 'results')];
-  const child = spawn(process.execPath, ['chaos/main.ts', ...args, ...options], {
+  const child = spawn(process.execPath, ['chaos/lattice/main.ts', ...args, ...options], {
     cwd: ROOT,
     env: { ...process.env, ...env },
     timeout: 600_000,

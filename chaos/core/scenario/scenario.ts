@@ -13,6 +13,10 @@ export interface Scenario extends Properties {
   readonly source?: string;
   /** used if the user names none */
   readonly seed?: number | undefined;
+  /** it draws faults that the machine supports, for as long as the user asks */
+  readonly isRandom?: boolean;
+  /** The scenario with the values of --var. Absent: it has no variables. @throws UsageError */
+  withVariables?(variables: Readonly<Record<string, string>>): Scenario;
   /** Everything that will happen. Throws ScenarioUnsupportedError if there are too few nodes. */
   schedule(options: ScheduleOptions): Schedule;
 }

@@ -5,7 +5,7 @@ import { roundsOf } from '../nemesis/schedule.ts';
 import type { ActionStep, FaultStep, Schedule, Step } from '../nemesis/schedule.ts';
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
-export interface Scheduled extends Partial<Properties> {
+export interface Scheduled extends Partial<Properties>, Pick<Scenario, 'isRandom'> {
   readonly name: string;
   readonly says: string;
   /** see `TargetSchema` */
@@ -32,6 +32,7 @@ export function scheduled(plan: Scheduled): Scenario {
     says,
     claims,
     exceptions,
+    ...(plan.isRandom === true && { isRandom: true }),
     schedule: (options) => ({
       version: 1,
       seed: options.seed,

@@ -48,17 +48,14 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
 );
 
 /** A user's scenario needs a name of its own, so that its evidence cannot pass for ours. @throws BadFileError */
-export function readOwnScenario(file: string): Scenario {
-  const scenario = readScenario(file);
+export function readOwnScenario(file: string, nodes: number | null = NODES_MAX, source?: string): Scenario {
+  const scenario = scenarioOf(readScenarioFile(file, DIALECT, nodes, source));
   if (SCENARIOS.get(scenario.name)?.source === scenario.source || !SCENARIOS.has(scenario.name))
     return scenario;
   throw new BadFileError(`${file}: the lab has another scenario ${scenario.name}; give yours a new name`);
 }
 
 function shipped(name: string): Scenario {
-  return readScenario(fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url)));
-}
-
-function readScenario(file: string): Scenario {
+  const file = fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url));
   return scenarioOf(readScenarioFile(file, DIALECT, NODES_MAX));
 }

@@ -11,6 +11,7 @@ const CUT_MS_MIN = 6_000;
 
 export const ledgerRandom = scheduled({
   name: 'ledger-random',
+  isRandom: true,
   says: "injects random faults for --duration, under the ledger's payers",
   claims: { ledger: true },
   settings: { clients: { facts: { writeEveryMs: 1_000, readEveryMs: 200 }, scriptEveryMs: 400 } },

@@ -4,6 +4,7 @@ import { scheduled } from '../../core/scenario/scheduled.ts';
 
 export const random = scheduled({
   name: 'random',
+  isRandom: true,
   says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
   settings: {
     /** 10 bulk entries and 25 single writes a second on five nodes: 40,000 keys in twenty minutes */

@@ -2,14 +2,16 @@
 import { ScenarioUnsupportedError } from '../../core/lab.ts';
 import type { Scenario } from '../../core/scenario/scenario.ts';
 import { scheduled } from '../../core/scenario/scheduled.ts';
+import { UsageError } from '../../core/util/usage-error.ts';
 
 /** @param from null: the scenario can judge and replay a run, but cannot schedule one */
 export function rollingUpgrade(from: string | null): Scenario {
-  return scheduled({
+  const scenario = scheduled({
     name: 'rolling-upgrade',
-    says: 'starts another image (--from) and upgrades node by node while clients write: nothing is lost',
-    steps: ({ nodes }) => {
-      if (from === null) throw new ScenarioUnsupportedError('an upgrade needs the name of another image');
+    says: 'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost',
+    steps: ({ nodes, rounds }) => {
+      if (from === null) throw new ScenarioUnsupportedError('an upgrade needs --var from=IMAGE');
+      if (rounds > 1) throw new ScenarioUnsupportedError('a cluster can be upgraded only once');
       return nodes.map((node, i) => ({
         spec: { kind: 'upgrade', nodes: [node], from },
         at: 2_000 + i * 6_000,
@@ -17,4 +19,9 @@ export function rollingUpgrade(from: string | null): Scenario {
       }));
     },
   });
+  const withVariables: Scenario['withVariables'] = ({ from: image = null, ...others }) => {
+    if (Object.keys(others).length > 0) throw new UsageError('the only variable of rolling-upgrade is from');
+    return rollingUpgrade(image);
+  };
+  return { ...scenario, withVariables };
 }

@@ -4,12 +4,12 @@ import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { newDirectory } from '../test/support/directory.ts';
-import { scheduleOf } from '../test/support/lab/small-schedule.ts';
-import { sampleResults } from '../test/support/lab/sample-results.ts';
-import { GATE } from './lattice/scenarios/index.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { scheduleOf } from '../../test/support/lab/small-schedule.ts';
+import { sampleResults } from '../../test/support/lab/sample-results.ts';
+import { GATE } from '../lattice/scenarios/index.ts';
 
-const MAIN = fileURLToPath(new URL('main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../lattice/main.ts', import.meta.url));
 const LIMIT_MS = 120_000;
 
 let place = '';
@@ -171,6 +171,37 @@ describe('npm run chaos', () => {
       const { code, output, errors } = await chaos(...args);
       expect({ code, output }).toEqual({ code: 3, output: '' });
       expect(errors).toMatch(/^chaos: .+\n$/);
+    },
+    LIMIT_MS,
+  );
+});
+
+describe('a module as --target', () => {
+  const moduleOf = (fields: string): string => {
+    const file = path.join(newDirectory(), 'target.mjs');
+    const lattice = new URL('../lattice/target.ts', import.meta.url).href;
+    writeFileSync(file, `import { LATTICE } from '${lattice}';\nexport default { ...LATTICE, ${fields} };`);
+    return file;
+  };
+
+  it(
+    'runs under its own name, and its pack is judged by its own checkers',
+    async () => {
+      const target = ['--target', moduleOf("name: 'mine'")];
+      const ran = await chaos('run', 'p2p-cut', '--cluster', 'simulated', '--seed', '1', '--json', ...target);
+      expect(JSON.parse(ran.output)).toMatchObject({ scenario: 'mine/p2p-cut', verdict: 'pass' });
+      await chaos('pack', 'latest', '--out', 'mine.tar.gz');
+      expect((await chaos('verify', 'mine.tar.gz', ...target)).output).toContain('INTACT');
+      expect((await chaos('verify', 'mine.tar.gz')).output).toContain('REFUSED');
+    },
+    LIMIT_MS,
+  );
+
+  it(
+    'is refused without a name',
+    async () => {
+      const { code, errors } = await chaos('list', '--target', moduleOf(''));
+      expect({ code, errors }).toEqual({ code: 3, errors: expect.stringContaining('no target: default.name') });
     },
     LIMIT_MS,
   );

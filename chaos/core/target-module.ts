@@ -1,0 +1,36 @@
+/** A target that is written in code: a JavaScript or TypeScript module whose default export is a `Target`. */
+import { pathToFileURL } from 'node:url';
+import { z } from 'zod';
+import type { Target } from './target.ts';
+import { errorMessage } from './util/error-message.ts';
+import { BadFileError, Name } from './util/files.ts';
+
+const Method = z.custom((value) => typeof value === 'function', 'must be a function');
+const List = z.array(z.unknown());
+/** It needs a name, so that its runs cannot pass for those of the built-in target. */
+const Module = z.object({
+  default: z.object({
+    name: Name,
+    properties: List,
+    gate: List,
+    workloads: List,
+    layout: Method,
+    parse: Method,
+    open: Method,
+    environment: Method,
+  }),
+});
+
+export function isTargetModule(file: string): boolean {
+  return /\.[cm]?[jt]s$/.test(file);
+}
+
+/** Runs the module's code. @throws BadFileError */
+export async function importTarget(file: string): Promise<Target> {
+  const loaded: unknown = await import(pathToFileURL(file).href).catch((error: unknown) => {
+    throw new BadFileError(`${file}: ${errorMessage(error)}`);
+  });
+  const [issue] = Module.safeParse(loaded).error?.issues ?? [];
+  if (issue === undefined) return (loaded as { readonly default: Target }).default;
+  throw new BadFileError(`${file} exports no target: ${issue.path.join('.')}: ${issue.message}`);
+}
