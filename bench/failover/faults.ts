@@ -3,8 +3,8 @@
  * `one-way`: the same, but inbound only. `both-cut`: both lungs. `kill`: SIGKILL. `freeze`: the process is paused.
  */
 import type { Backend } from '../../chaos/core/cluster.ts';
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { oneWay, isolate } from '../../chaos/core/grudges.ts';
-import type { FaultSpec } from '../../chaos/faults/registry.ts';
 
 export const FAULTS = ['black-hole', 'one-way', 'kill', 'freeze', 'both-cut'] as const;
 export type FaultName = (typeof FAULTS)[number];

@@ -1,6 +1,6 @@
 /** Five nodes of the lab, with a watch on each and a probe that writes to them. */
-import type { OpenOptions } from '../../chaos/backends/open.ts';
-import { openCluster, type Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
+import type { OpenOptions } from '../../chaos/lattice/cluster/open.ts';
 import type { Backend } from '../../chaos/core/cluster.ts';
 import { newRunId } from '../nodes.ts';
 import { isSteady, Watches } from './watch.ts';
@@ -11,7 +11,7 @@ const WRITE_EVERY_MS = 50;
 const START_LIMIT_MS = 60_000;
 
 export interface ObservedCluster {
-  readonly cluster: Cluster;
+  readonly cluster: RealCluster;
   readonly watches: Watches;
   readonly probe: WriteProbe;
 }

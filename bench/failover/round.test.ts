@@ -1,10 +1,10 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { evidenceOf } from '../../chaos/core/fault.ts';
 import type { Fault } from '../../chaos/core/fault.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import type { LatticeEvent, LinkState } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { WriteProbe, unseenMs } from './write-probe.ts';
@@ -124,7 +124,7 @@ class FakeBackend {
     const probe = new WriteProbe(nodes, watches, { everyMs: 5, apiToken: null });
     try {
       expect(await watches.until(() => isSteady(watches.all), 5_000)).toBe(true);
-      const cluster = { fault: () => this.#fault() } as unknown as Cluster;
+      const cluster = { fault: () => this.#fault() } as unknown as RealCluster;
       return await runRound(
         { cluster, watches, probe },
         { fault: 'black-hole', number: 1, victim: 0, probes: true },
@@ -218,9 +218,9 @@ class FakeNode {
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  asClusterNode(): ClusterNode {
+  asClusterNode(): LatticeNode {
     const { port } = this.#server.address() as AddressInfo;
-    return { name: this.name, url: `http://127.0.0.1:${port}`, state: 'running' } as unknown as ClusterNode;
+    return { name: this.name, url: `http://127.0.0.1:${port}`, state: 'running' } as unknown as LatticeNode;
   }
 
   show(key: string, count: number): void {

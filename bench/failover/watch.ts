@@ -4,7 +4,7 @@
  */
 import http from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import { readSse } from '../../dashboard/sse.ts';
 import { parseDatedEvent } from '../../dashboard/wire.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
@@ -19,7 +19,7 @@ interface Since<T> {
 const LISTEN_AGAIN_MS = 20;
 
 export class Watch {
-  readonly node: ClusterNode;
+  readonly node: LatticeNode;
   /** peer id; empty until it was heard */
   id = '';
   mode: Since<SyncMode> = { value: 'NONE', at: 0 };
@@ -30,7 +30,7 @@ export class Watch {
   readonly events: DatedEvent[] = [];
   readonly #changed: (watch: Watch) => void;
 
-  constructor(node: ClusterNode, changed: (watch: Watch) => void) {
+  constructor(node: LatticeNode, changed: (watch: Watch) => void) {
     this.node = node;
     this.#changed = changed;
   }
@@ -101,7 +101,7 @@ export class Watches {
   readonly #listeners = new Set<(watch: Watch) => void>();
   readonly #signal: AbortSignal;
 
-  constructor(nodes: readonly ClusterNode[], signal: AbortSignal) {
+  constructor(nodes: readonly LatticeNode[], signal: AbortSignal) {
     this.#signal = signal;
     this.all = nodes.map((node) => new Watch(node, (watch) => this.#changed(watch)));
   }

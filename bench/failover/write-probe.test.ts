@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import { WriteProbe, unseenMs } from './write-probe.ts';
 import type { Watches } from './watch.ts';
 
@@ -60,7 +60,7 @@ async function backend() {
     recheck: () => rechecks.dispatchEvent(new Event('recheck')),
   };
   const options = { everyMs: 1_000, apiToken: null };
-  const probe = new WriteProbe(nodes as unknown as ClusterNode[], watches as unknown as Watches, options);
+  const probe = new WriteProbe(nodes as unknown as LatticeNode[], watches as unknown as Watches, options);
   ends.push(() => {
     probe.close();
     server.close();

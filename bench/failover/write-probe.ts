@@ -4,7 +4,7 @@
  * roots only every 100 ms; `readClosely` gives finer times.
  */
 import http from 'node:http';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import type { Watches } from './watch.ts';
 
 /** Times in ms since the epoch. */
@@ -33,7 +33,7 @@ const CLOSELY_MS = 2;
 const ANSWER_LIMIT_MS = 3_000;
 
 export class WriteProbe {
-  readonly #nodes: ReadonlyMap<string, ClusterNode>;
+  readonly #nodes: ReadonlyMap<string, LatticeNode>;
   readonly #watches: Watches;
   readonly #options: WriteProbeOptions;
   readonly #agents = new Map<string, http.Agent>();
@@ -49,7 +49,7 @@ export class WriteProbe {
   #count = 0;
   #refused = 0;
 
-  constructor(nodes: readonly ClusterNode[], watches: Watches, options: WriteProbeOptions) {
+  constructor(nodes: readonly LatticeNode[], watches: Watches, options: WriteProbeOptions) {
     this.#nodes = new Map(nodes.map((node) => [node.name, node]));
     this.#watches = watches;
     this.#options = options;

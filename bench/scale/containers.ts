@@ -1,11 +1,11 @@
 /** Nodes in the lab's containers, cut apart by the lab's partition. */
-import { breakable } from '../../chaos/lattice/cluster/open.ts';
+import { withFaults } from '../../chaos/lattice/cluster/open.ts';
 import { split } from '../../chaos/core/grudges.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
 import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
 import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { startContainerCluster } from '../../chaos/lattice/cluster/containers/cluster.ts';
-import type { LatticeNode } from '../../chaos/lattice/cluster/containers/node.ts';
+import type { LatticeContainer } from '../../chaos/lattice/cluster/containers/node.ts';
 import { newRunId } from '../nodes.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 
@@ -19,11 +19,11 @@ export async function startContainers({
   env,
   sandbox,
 }: FleetOptions): Promise<Fleet> {
-  const cluster = breakable(
+  const cluster = withFaults(
     await startContainerCluster({ nodes: 1, runId: newRunId('scale'), env, signal: sandbox.signal }),
   );
   const nodes = Array.from({ length: count }, (_, i): FleetNode => {
-    const node = (): LatticeNode => {
+    const node = (): LatticeContainer => {
       const made = cluster.nodes[i];
       if (made === undefined) throw new RangeError(`node ${i + 1} was not started`);
       return made;

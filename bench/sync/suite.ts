@@ -5,11 +5,11 @@
  * Time counts from the end of the partition, so it includes the time that the nodes need to reconnect.
  */
 import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
-import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster, type ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import type { Demand } from '../../chaos/lattice/cluster/processes/links.ts';
-import type { Lung } from '../../chaos/lattice/cluster/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';
+import type { Lung } from '../../chaos/lattice/cluster/lungs.ts';
 import { buildNode } from '../build.ts';
 import { clientOf, labOptionsOf, newRunId, writeRecords, type Build } from '../nodes.ts';
 import { median, type Context, type Row, type Suite } from '../suite.ts';
@@ -142,7 +142,7 @@ async function measure(
 }
 
 /** @returns a function that ends the measurement */
-async function startMeter({ nodes, links }: ProcessSite): Promise<() => Promise<Cost>> {
+async function startMeter({ nodes, links }: ProcessCluster): Promise<() => Promise<Cost>> {
   const cpuMs = async (): Promise<number> => sum(await Promise.all(nodes.map((node) => node.cpuMs())));
   const cpuMsBefore = await cpuMs();
   const taps = links.all.flatMap(({ proxy }) => [proxy.tap('toTarget'), proxy.tap('toDialler')]);

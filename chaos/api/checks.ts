@@ -3,7 +3,7 @@
  * path of the report. A run that proves nothing gives an InconclusiveError instead.
  */
 import { AssertionError } from 'node:assert';
-import type { Lab, LabNode } from './lab.ts';
+import type { Lab, LatticeNode } from './lab.ts';
 import { describe } from './protocol.ts';
 import type { Mode } from './types.ts';
 
@@ -52,7 +52,7 @@ export function assertConverges(lab: Lab): Promise<void> {
 }
 
 /** Waits until this node of the lattice reports the mode. A failure finishes the lab, so that there is a report. */
-export async function assertReachesMode(node: LabNode, mode: Mode, limitMs = 30_000): Promise<void> {
+export async function assertReachesMode(node: LatticeNode, mode: Mode, limitMs = 30_000): Promise<void> {
   const last = await node.mode({ waitFor: mode, limitMs });
   if (last === mode) return;
   const line = `${node.name} did not reach ${mode} within ${limitMs} ms; it reports ${last ?? 'nothing'}`;

@@ -7,6 +7,6 @@ export {
   assertReachesMode,
 } from './checks.ts';
 export { Lab, lattice } from './lab.ts';
-export type { Fault, LabBuilder, LabNode, Who } from './lab.ts';
+export type { Fault, LabBuilder, LatticeNode, Who } from './lab.ts';
 export type { Check, Claims, Duration, Mode, Outcome, Probe, Service, Step, TargetFields } from './types.ts';
 export type { Adapter, Asked, Call } from '../workloads/adapter/adapter-types.ts';

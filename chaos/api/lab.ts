@@ -15,9 +15,9 @@ import type { Claims, Duration, Mode, Outcome, Step, TargetFields } from './type
 export const lattice = 'lattice';
 
 /** Nodes; or the name of a node, of a service, or of a role such as `leader`, `minority` or `all`. */
-export type Who = LabNode | string | readonly (LabNode | string)[];
+export type Who = LatticeNode | string | readonly (LatticeNode | string)[];
 
-export interface LabNode {
+export interface LatticeNode {
   /** `db`; of a replica: `web-1`; in the lattice: `node1` */
   readonly name: string;
   /** As seen from this machine. A restart may change it. @param role default: the clients' port */
@@ -33,7 +33,7 @@ export interface LabNode {
 /** A fault in force. Leaving the block of `await using` heals it. */
 export interface Fault extends AsyncDisposable {
   /** those that its step named */
-  readonly nodes: readonly LabNode[];
+  readonly nodes: readonly LatticeNode[];
   /**
    * Proves that the fault is in effect, and lifts it. After the last one, it waits until the system serves as before.
    * Idempotent. @throws unless the fault is proven, or if the system does not recover
@@ -67,7 +67,7 @@ export class Lab implements AsyncDisposable {
     return new LabBuilder({ subject: { containers: Object.fromEntries(ids) } });
   }
 
-  readonly nodes: readonly [LabNode, ...LabNode[]];
+  readonly nodes: readonly [LatticeNode, ...LatticeNode[]];
   /** decides which nodes a role means, and what clients do */
   readonly seed: number;
   readonly #process: LabProcess;
@@ -80,25 +80,25 @@ export class Lab implements AsyncDisposable {
   ) {
     this.#process = process;
     this.seed = seed;
-    this.nodes = nodes.map((name): LabNode => ({
+    this.nodes = nodes.map((name): LatticeNode => ({
       name,
       lab: this,
       endpoint: (role) => process.call('endpoint', name, role ?? null),
       exec: (command) => process.call('exec', name, command),
       logs: () => process.call('logs', name),
       mode: (wanted) => process.call('mode', name, wanted ?? null),
-    })) as [LabNode, ...LabNode[]];
+    })) as [LatticeNode, ...LatticeNode[]];
   }
 
   /** @throws RangeError */
-  node(name: string): LabNode {
+  node(name: string): LatticeNode {
     const found = this.nodes.find((node) => node.name === name);
     if (found !== undefined) return found;
     throw new RangeError(`there is no node ${name}, only ${this.nodes.map((node) => node.name).join(', ')}`);
   }
 
   /** Waits until there is exactly one. @throws if the target has no `leader` probe */
-  async leader(): Promise<LabNode> {
+  async leader(): Promise<LatticeNode> {
     const name = await this.#process.call('leader');
     if (name === null) throw new Error('the target has no `leader` probe');
     return this.node(name);

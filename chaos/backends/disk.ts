@@ -5,6 +5,7 @@
  * `mount -o loop` sets the device's autoclear flag, so the kernel frees the device with its last mount. No clean-up has
  * to know about it.
  */
+import type { NodeDisk } from '../core/cluster.ts';
 import { Serial } from '../core/util/serial.ts';
 
 /** Runs a script with `bash -e`, and `args` as $1 and so on. @returns its output. Throws if it fails. */
@@ -55,7 +56,7 @@ mount -t ext4 "$device" "$1"
 if [ -s "$1/lab-canary" ]; then echo kept; else echo lost; fi
 rm -f "$1/lab-canary"`;
 
-export class Disk {
+export class Disk implements NodeDisk {
   readonly #run: (script: string) => Promise<string>;
 
   private constructor(bash: Bash, directory: string) {

@@ -6,6 +6,11 @@ import type { Check } from '../core/fault.ts';
 
 const LOOKS_MAX = 3;
 
+/** How long to wait for the project's own packets. A node that has given up on a peer dials only every few seconds. */
+export const OWN_TRAFFIC = { everyMs: 250, budgetMs: 5_000 };
+
+export type Reach = 'open' | 'refused' | 'silent';
+
 /** The result of one probe. `found` describes it if it was unexpected. */
 export interface Cell {
   readonly isAsWanted: boolean;

@@ -4,11 +4,11 @@ import { promisify } from 'node:util';
 import { connectEngine, listLabelled, removeLabelled } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE, NODE_IMAGE, ensureFaultsImage, inspectImage } from '../backends/docker/image.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
-import { diagnoseContainers, diagnoseProcesses, whyFails } from '../backends/docker/diagnosis.ts';
-import type { FaultDiagnosis } from '../backends/docker/diagnosis.ts';
-import { KINDS } from '../faults/registry.ts';
+import { diagnoseContainers, whyFails } from '../backends/docker/diagnosis.ts';
+import type { FaultKind } from '../core/fault-kind.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { inCheckout, IS_PACKAGED } from '../core/util/program.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { isEngineRequired } from './without-engine.ts';
 
 const TRY_NETEM = 'tc qdisc add dev lo root netem delay 1ms';
@@ -21,18 +21,7 @@ export async function diagnose(say: (line: string) => void, signal: AbortSignal)
     checks.push({ what, ok, detail });
     say(`${ok ? 'yes' : 'no '}  ${what.padEnd(27)} ${detail}`);
   };
-  const tellFaults = (backend: string, faults: readonly FaultDiagnosis[]): void => {
-    for (const { kind, reason } of faults)
-      report(
-        kind + inCheckout(`, ${backend}`),
-        reason === null,
-        reason === null ? 'supported' : `unsupported: ${reason}`,
-      );
-  };
-  if (!IS_PACKAGED) {
-    report('processes', true, `Node ${process.version}; run with --cluster processes`);
-    tellFaults('processes', diagnoseProcesses());
-  }
+  if (!IS_PACKAGED) report('processes', true, `Node ${process.version}; run with --cluster processes`);
   const engine = await connectEngine().catch((error: unknown) => {
     if (!(error instanceof BackendUnavailableError)) throw error;
     report('engine', false, error.message);
@@ -66,19 +55,19 @@ export async function diagnose(say: (line: string) => void, signal: AbortSignal)
       const netem = await whyFails(engine, runId, TRY_NETEM, ['NET_ADMIN']);
       report('netem', netem === null, netem ?? 'the kernel has it; the lab still delays with proxies');
     }
-    const faults = await diagnoseContainers(engine, runId);
-    tellFaults('containers', IS_PACKAGED ? faults.filter(worksOnTargets) : faults);
-    return compose === null || faults.some(({ kind, reason }) => kind === 'partition' && reason !== null)
-      ? 3
-      : 0;
+    const whyNot = await diagnoseContainers(engine, runId);
+    for (const kind of IS_PACKAGED ? BUILT_IN_FAULTS.filter(worksOnTargets) : BUILT_IN_FAULTS) {
+      const reason = whyNot(kind);
+      report(kind.name, reason === null, reason === null ? 'supported' : `unsupported: ${reason}`);
+    }
+    return compose === null || whyNot({ needs: 'cut' }) !== null ? 3 : 0;
   } finally {
     await removeLabelled(engine, await listLabelled(engine, runId));
   }
 }
 
-function worksOnTargets({ kind }: FaultDiagnosis): boolean {
-  const way = KINDS.get(kind)?.backends.containers ?? {};
-  return 'anyProject' in way && way.anyProject === true;
+function worksOnTargets({ needs }: FaultKind): boolean {
+  return needs !== 'clock' && needs !== 'hog' && needs !== 'startElsewhere';
 }
 
 async function output(command: string, args: readonly string[]): Promise<string | null> {

@@ -5,10 +5,7 @@ import { ComposeCluster } from '../backends/docker/cluster.ts';
 import type { Replica } from '../backends/docker/cluster.ts';
 import { labelsOf } from '../backends/docker/engine.ts';
 import { localBaseImage } from '../backends/docker/image.ts';
-import { FULLY_EQUIPPED } from '../lattice/cluster/cluster.ts';
-import type { Equipment } from '../lattice/cluster/cluster.ts';
-import { breakable } from '../lattice/cluster/open.ts';
-import type { Breakable } from '../lattice/cluster/open.ts';
+import type { NetworkHooks } from '../backends/docker/network/network.ts';
 import { withDisks, withVolumes } from './disks.ts';
 import { endOfLog } from '../core/cluster.ts';
 import type { Death } from '../core/cluster.ts';
@@ -19,7 +16,7 @@ import { NotSteadyError } from '../core/lab.ts';
 import { poll } from '../core/util/poll.ts';
 import { MountCopier } from './mount-copier.ts';
 import { withCopiedMounts } from './mounts.ts';
-import { networksOf } from './networks.ts';
+import { networksOf, whyNotOnNetworks } from './networks.ts';
 import { TargetNode } from './node.ts';
 import { ask, isOk } from './probe.ts';
 import type { Probe } from './probe.ts';
@@ -47,14 +44,12 @@ export interface TargetClusterOptions {
 const LEADER_LIMIT_MS = 20_000;
 const PROBE_TIMEOUT_MS = 3_000;
 
-export class TargetCluster extends ComposeCluster<TargetNode> implements Breakable {
+export class TargetCluster extends ComposeCluster<TargetNode> {
   readonly target: Description;
   /** with `secret`, which is random for each run */
   readonly variables: Variables;
   /** Until the first fault, a node that ends with 0 is a job and has not crashed. */
   hasFaults = false;
-  declare readonly supports: Breakable['supports'];
-  declare readonly fault: Breakable['fault'];
   readonly #options: TargetClusterOptions;
   /** Before that, a service may well exit until those that it needs are there. */
   #isOpen = false;
@@ -65,14 +60,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
     this.target = target;
     this.variables = { ...options.variables, secret: randomBytes(24).toString('hex') };
     this.#options = options;
-    breakable(this);
   }
 
-  get equipment(): Equipment {
-    const roles = new Set(Object.values(this.target.services).flatMap(({ ports }) => Object.keys(ports)));
-    const lacks = { ...FULLY_EQUIPPED.lacks, disks: this.disks.lack };
-    const networks = networksOf({ ...this.target, project: this.#project });
-    return { ...FULLY_EQUIPPED, lacks, portRoles: [...roles], isForeign: true, networks };
+  get portRoles(): readonly string[] {
+    return [...new Set(Object.values(this.target.services).flatMap(({ ports }) => Object.keys(ports)))];
   }
 
   /** The nodes that clients use. */
@@ -179,6 +170,12 @@ export class TargetCluster extends ComposeCluster<TargetNode> implements Breakab
   async flushDisks(): Promise<void> {
     for (const { name, disk } of this.nodes)
       if ((await disk?.flush()) === false) throw new FaultError(`${name} has no files on its disk`);
+  }
+
+  protected override networkHooks(): NetworkHooks {
+    return {
+      whyNot: (spec) => whyNotOnNetworks(spec, networksOf({ ...this.target, project: this.#project })),
+    };
   }
 
   protected nodesOf(replicas: readonly Replica[]): TargetNode[] {

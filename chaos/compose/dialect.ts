@@ -1,21 +1,22 @@
 /** What a target file adds to the scenario format: its services, its claims and its variables. */
 import { z } from 'zod';
+import { preparationFor } from '../core/fault-kind.ts';
 import { adapterCheckersOf, OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
-import { whyNotOnNetworks } from '../faults/networks.ts';
-import { preparationFor } from '../faults/registry.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { TargetSchema, Layout } from '../core/scenario/scenario.ts';
 import { CLAIMS, VariableValues } from './claims.ts';
 import type { Workload } from '../core/workload.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import type { TargetCluster } from './cluster.ts';
 import { TargetDriver } from './driver.ts';
-import { networksOf } from './networks.ts';
+import { networksOf, whyNotOnNetworks } from './networks.ts';
 import { nodeNameOf, scaled, servesClients } from './target.ts';
 import type { Description } from './target.ts';
 
 /** The part that all target files share. */
 export const ANY_TARGET: TargetSchema = {
   layout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
+  faults: BUILT_IN_FAULTS,
   workloads: [workloadOf(CLAIMS)],
   settings: { variables: VariableValues },
 };
@@ -53,7 +54,7 @@ export function dialectOf(description: Description, stableMs?: number): TargetSc
     },
     problemOf: (steps) => {
       const [specs, networks] = [specsOf({ steps }), networksOf(description)];
-      if (!hasDisk && preparationFor(specs).disks !== undefined)
+      if (!hasDisk && preparationFor(BUILT_IN_FAULTS, specs).disks !== undefined)
         return `no service of ${name} names its disk`;
       const [reason] = specs.flatMap((spec) => whyNotOnNetworks(spec, networks) ?? []);
       return reason === undefined ? null : reason;

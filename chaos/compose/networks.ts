@@ -1,9 +1,23 @@
-/** Which of a target's ports are UDP, and which of its nodes have no network of their own. */
+/**
+ * Which of a target's ports are UDP, which of its nodes have no network of their own, and which network faults that
+ * rules out. All of it is known before the project starts.
+ */
+import { NETWORK_CAPABILITIES } from '../core/cluster.ts';
+import type { FaultSpec } from '../core/fault-spec.ts';
+import { coversPort, namedBy } from '../core/fault-spec.ts';
+import { holdsGrudge } from '../core/grudges.ts';
 import { isTcp } from '../core/util/port.ts';
-import type { Networks } from '../lattice/cluster/cluster.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { networkOwnerOf } from './project.ts';
 import { nodeNameOf } from './target.ts';
 import type { Description } from './target.ts';
+
+interface Networks {
+  /** the roles of the UDP ports */
+  readonly udpRoles: readonly string[];
+  /** for each node without a network of its own: whose network it uses; null: none */
+  readonly owners: ReadonlyMap<string, string | null>;
+}
 
 /** Before the compose files are read, every node counts as the owner of its network. */
 export function networksOf({ services, project }: Pick<Description, 'services' | 'project'>): Networks {
@@ -19,4 +33,39 @@ export function networksOf({ services, project }: Pick<Description, 'services' |
       owners.set(nodeNameOf(name, service, number), node);
   }
   return { udpRoles: ports.flatMap(([role, port]) => (isTcp(port) ? [] : role)), owners };
+}
+
+/** @returns null if the fault is possible in these networks */
+export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, owners }: Networks): string | null {
+  const needs = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
+  if (!NETWORK_CAPABILITIES.some((one) => one === needs)) return null;
+  const node = namedBy(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
+  if (node !== undefined) {
+    const owner = owners.get(node) ?? null;
+    return owner === null
+      ? `${node} has no network to disturb; kill or freeze it instead`
+      : `${node} uses the network of ${owner}; list ${owner} in the target and aim the fault at it, which hits both`;
+  }
+  const role = spec.kind === 'latency' ? udpRoles.find((one) => coversPort(spec, one)) : undefined;
+  return role === undefined
+    ? null
+    : `a delay works on TCP only, and the port ${role} is UDP; name the TCP ports in \`ports\``;
+}
+
+/** A fault of a network hits all containers in it. So it must not ask more of this node than of the network's owner. */
+function needsOwnNetwork(node: string, spec: FaultSpec, owners: Networks['owners']): boolean {
+  const ownerOf = (name: string): string => owners.get(name) ?? name;
+  const owner = ownerOf(node);
+  const { grudges } = spec;
+  const names = spec.isolated ?? spec.nodes ?? [];
+  if (names.includes(node)) return owner === node || !names.includes(owner);
+  if (grudges === undefined) return false;
+  const cuts = Object.entries(grudges)
+    .flatMap(([at, others]) => others.map((from) => [at, from] as const))
+    .filter(([at, from]) => ownerOf(at) !== ownerOf(from));
+  if (cuts.length === 0) return names.length === 0;
+  // `isolated` nodes are also cut off from an owner that the target does not list.
+  const isCut = (at: string, from: string): boolean =>
+    holdsGrudge(grudges, at, from) || names.includes(at) || names.includes(from);
+  return cuts.some((cut) => cut.includes(node) && !isCut(ownerOf(cut[0]), ownerOf(cut[1])));
 }

@@ -1,9 +1,8 @@
 /** A container of a target, with what the target's file says about its service. */
 import { isDeepStrictEqual } from 'node:util';
-import type { Answer } from '../backends/lab-node.ts';
 import { ContainerNode } from '../backends/docker/node.ts';
 import type { NodeModules, NodeOptions } from '../backends/docker/node.ts';
-import type { Endpoint } from '../backends/docker/sidecar.ts';
+import type { Answer } from '../core/cluster.ts';
 import { isTcp, numberOf } from '../core/util/port.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { FaultError } from '../core/fault.ts';
@@ -44,12 +43,8 @@ export class TargetNode extends ContainerNode implements Asked {
     return super.onState(script);
   }
 
-  get clientRole(): string {
+  override get clientRole(): string {
     return this.#cluster.target.clients.port;
-  }
-
-  override endpoint(role = this.clientRole): Endpoint {
-    return super.endpoint(role);
   }
 
   /** Only while it is frozen. Whether it gets ready after a fault is a finding about the target, not evidence. */
@@ -99,7 +94,7 @@ export class TargetNode extends ContainerNode implements Asked {
     const { Test = [], Timeout = 0 } = (await this.inspect()).Config.Healthcheck ?? {};
     const command = commandOf(Test);
     if (command === null) return null;
-    const running = this.execute(command);
+    const running = this.exec(command);
     return untilAborted(running, AbortSignal.timeout(Math.ceil(Timeout / 1e6) || HEALTH_TIMEOUT_MS)).then(
       ({ exitCode, output }) => (exitCode === 0 ? null : `${exitCode} ${output.slice(0, 200)}`.trim()),
       errorMessage,

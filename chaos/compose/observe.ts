@@ -247,7 +247,7 @@ async function answerOf(node: TargetNode, { number }: Port, question: Question, 
     name: node.name,
     endpoint,
     listens: () => node.listens(),
-    execute: node.execute.bind(node),
+    exec: node.exec.bind(node),
   };
   return ask(asked, Probe.parse(question), {}, signal)
     .catch(() => '')

@@ -3,11 +3,12 @@ import { inspect } from 'node:util';
 import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { ensureFaultsImage } from '../backends/docker/image.ts';
-import { preparationFor } from '../faults/registry.ts';
+import { preparationFor } from '../core/fault-kind.ts';
 import { REDACTED } from '../core/util/secrets.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Opened, OpenOptions, Target } from '../core/target.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { CLAIMS } from './claims.ts';
 import { TargetCluster } from './cluster.ts';
 import { dialectOf } from './dialect.ts';
@@ -68,7 +69,7 @@ async function open(description: Description, options: OpenOptions): Promise<Ope
   const cluster = new TargetCluster(engine, description, {
     runId,
     variables,
-    hasDisks: preparationFor(specsOf(schedule)).disks !== undefined,
+    hasDisks: preparationFor(BUILT_IN_FAULTS, specsOf(schedule)).disks !== undefined,
     signal,
     progress,
     died: options.died,

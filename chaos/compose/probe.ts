@@ -67,7 +67,7 @@ export async function ask(node: Asked, probe: Probe, given: Variables, signal: A
   const body = fill(probe.body ?? '', { ...given, node: node.name });
   const filled = (text: string): string => fill(text, { ...given, node: node.name, body });
   if (probe.command !== undefined) {
-    const { exitCode, output } = await untilAborted(node.execute(probe.command.map(filled)), signal);
+    const { exitCode, output } = await untilAborted(node.exec(probe.command.map(filled)), signal);
     return `${exitCode} ${output}`;
   }
   if (probe.connect && !probe.tls) {

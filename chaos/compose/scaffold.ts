@@ -4,7 +4,7 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
 import type { TargetFields } from '../api/types.ts';
-import { NODES_MAX } from '../faults/schema.ts';
+import { NODES_MAX } from '../core/fault-spec.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { START_LIMIT_MS } from './driver.ts';

@@ -6,11 +6,11 @@
  */
 import path from 'node:path';
 import { z } from 'zod';
+import { NODES_MAX } from '../core/fault-spec.ts';
 import { isTcp, numberOf } from '../core/util/port.ts';
 import { adapterOf, importAdapter, Operations } from './adapter.ts';
 import type { Adapter } from '../workloads/adapter/adapter-types.ts';
 import { OF_DATA } from '../workloads/adapter/index.ts';
-import { NODES_MAX } from '../faults/schema.ts';
 import { CLAIMS, Claims, Except, VariableValues } from './claims.ts';
 import { Duration, Name, parseText, readText } from '../core/util/files.ts';
 import { Probe, templatesOf } from './probe.ts';

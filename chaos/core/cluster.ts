@@ -1,9 +1,10 @@
 /**
- * A cluster as machines: nodes that can be started, stopped, killed and frozen. `Site` (../lattice/cluster/cluster.ts) adds what
- * runs on them.
+ * The nodes that the lab breaks, and the capabilities that their backend offers for it. Every node takes signals. All
+ * else is optional: a fault names the capability that it needs, and is unsupported where that is missing.
  */
+import type { FaultSpec, Grudges, NodesSpec } from './fault-spec.ts';
+import type { Fault } from './fault.ts';
 import type { Time } from './util/time.ts';
-
 /** Backends that run real nodes. */
 export type Backend = 'containers' | 'processes';
 
@@ -15,42 +16,161 @@ export type NodeState = 'running' | 'frozen' | 'stopped';
 /** By a signal, or by the freezer of its control group. */
 export type FreezeHow = 'sigstop' | 'cgroup';
 
+export interface Cluster {
+  readonly backend: LabBackend;
+  /** names this run in labels and directories */
+  readonly runId: string;
+  readonly nodes: readonly ClusterNode[];
+  /** the roles of the nodes' ports */
+  readonly portRoles: readonly string[];
+  /** the clock of a backend with its own time; absent: the machine's clock */
+  readonly time?: Time;
+  readonly network?: Network;
+  /** @returns null if the system has no leaders; then the seed chooses. @throws FaultError without a single one */
+  leader?(): Promise<string | null>;
+  /** @returns why this machine or this run lacks a capability that the backend otherwise offers; null: it is there */
+  lacks?(capability: Capability): string | null;
+  /** @throws FaultError if something besides these nodes uses their disks */
+  refuseOtherDiskUsers?(names: readonly string[]): Promise<void>;
+  /** Ends every node, removes everything the cluster made, and checks that it is gone. Idempotent; never throws. */
+  close(): Promise<CloseReport>;
+}
+
+/** The name of an optional member of `Network` or of `ClusterNode`. */
+export type Capability = NetworkCapability | NodeCapability;
+export const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'dns'] as const;
+type NetworkCapability = (typeof NETWORK_CAPABILITIES)[number];
+type NodeCapability =
+  | 'exec'
+  | 'crash'
+  | 'clock'
+  | 'disk'
+  | 'changeState'
+  | 'onState'
+  | 'hog'
+  | 'startElsewhere';
+
+/** Times are ms since the epoch. */
 export interface ClusterNode {
   readonly name: string;
-  /**
-   * Base URL of the node's HTTP API as seen from here. A restart may change it: do not cache it. Reading it never
-   * throws; while the node does not run, nothing answers there.
-   */
-  readonly url: string;
   readonly state: NodeState;
-  /** Starts a stopped node on the state it had; resolves when it serves. Throws NodeStartError. */
-  start(): Promise<StartReport>;
-  /** SIGKILL. Resolves when the process is gone. Idempotent. @returns when it was struck, ms since the epoch */
+  /**
+   * Where a port is, as seen from this machine. A restart may change it: do not cache it.
+   * @param role default: the port that clients use. @throws RangeError if there is no such port
+   */
+  endpoint(role?: string): Endpoint;
+  /** everything the node has written so far, over all its starts */
+  logs(): Promise<string>;
+
+  /** Starts a stopped node on the state it had. @returns when its process was created. @throws NodeStartError */
+  start(): Promise<{ readonly launchedAt: number }>;
+  /** SIGKILL. Resolves when the process is gone. Idempotent. @returns when the signal was sent */
   kill(): Promise<number>;
   /** SIGTERM, and SIGKILL if that does not end it in time. Idempotent. */
   stop(): Promise<StopReport>;
-  /**
-   * Stops its processes without ending them: sockets stay open and nothing answers. @returns when it was struck, ms
-   * since the epoch
-   */
+  /** Stops its processes without ending them: sockets stay open and nothing answers. @returns when */
   freeze(how?: FreezeHow): Promise<number>;
-  /** @returns since when it runs again, ms since the epoch */
+  /** the default first */
+  readonly freezeMethods: readonly FreezeHow[];
+  /** @returns since when it runs again */
   thaw(): Promise<number>;
-  /** processor time that it has used since its start, all threads, in ms */
-  cpuMs(): Promise<number>;
-  /** everything the node has written so far, over all its starts */
-  logs(): Promise<string>;
+  /** As the engine or the operating system reports it. */
+  status(): Promise<ProcessStatus>;
+  /** How its port reacts to a request; null: the lab has no request for it now. */
+  ask?(limitMs: number): Promise<Answer | null>;
+  /** Waits while a restart policy is bringing it back. */
+  awaitRestart?(): Promise<void>;
+
+  /** Runs a command where the node runs, as its user. `output` has both streams. */
+  exec?(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
+  /** Kills it the way the OOM killer would, so that its restart policy applies. @returns when */
+  crash?(): Promise<number>;
+  /** Kills it and starts it again at another address. @returns both addresses */
+  startElsewhere?(): Promise<{ readonly from: string; readonly to: string }>;
+  /** Starts this many busy processes where the node runs. */
+  hog?(count: number): Promise<Hogs>;
+  readonly clock?: NodeClock;
+  /** the disk that holds its state; replicas may share one. null: this node has none */
+  readonly disk?: NodeDisk | null;
+  /** Writes a value of this length as a client would, to prove that a disk is full. `answer` is for the report. */
+  tryWrite?(characters: number): Promise<{ readonly isAccepted: boolean; readonly answer: string }>;
+  /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
+  onState?(script: string): Promise<string>;
+  /** Changes the whole state of the stopped or frozen node. */
+  changeState?(change: StateChange): Promise<StateChecksums>;
 }
 
-/** Milliseconds since the epoch. */
-export interface StartReport {
-  /** its process was created */
-  readonly launchedAt: number;
-  /** it first answered `/health` */
-  readonly answersAt: number;
-  /** its API first answered, so its state was loaded */
-  readonly servesAt: number;
+/** Faults between nodes. Each backend proves them in its own way, so each method returns a whole `Fault`. */
+export interface Network {
+  cut?(spec: CutSpec): Fault;
+  loss?(spec: LossSpec): Fault;
+  delay?(spec: DelaySpec): Fault;
+  dns?(spec: NodesSpec): Fault;
+  /** @returns why it offers the capability, but not for this spec; null: it does */
+  whyNot?(spec: FaultSpec): string | null;
 }
+
+export type CutSpec = FaultSpec & { readonly grudges: Grudges; readonly how: 'drop' | 'reset' };
+export type LossSpec = NodesSpec & { readonly percent: number };
+export type DelaySpec = NodesSpec & { readonly ms: number; readonly jitterMs: number };
+
+export interface Endpoint {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface ProcessStatus {
+  readonly state: NodeState;
+  /** differs for each start; null: it does not run */
+  readonly life: string | null;
+}
+
+/** `silent`: the connection was accepted and nothing came. `refused`: there was no connection. */
+export type Answer = 'answered' | 'silent' | 'refused';
+
+/** A healthy node may take this long to answer if the machine is busy. */
+export const ANSWER_LIMIT_MS = 5_000;
+
+export interface Hogs {
+  /** how many are still running */
+  alive(): Promise<number>;
+  /** processor time in ms that they have used; in a container, that of the whole container */
+  cpuMs(): Promise<number>;
+  stop(): Promise<void>;
+}
+
+/** A hog exits by itself after this time, in case the lab has died. */
+export const HOG_SECONDS_MAX = 600;
+
+/** A node's wall clock. Its monotonic clock stays right, as on a real machine. */
+export interface NodeClock {
+  /** From now on it is `jumpMs` ahead, and gains `drift` ms per ms. (0, 0) sets it right. */
+  shift(jumpMs: number, drift: number): Promise<void>;
+  /** @returns how far it is ahead of the lab's; NaN: the node does not say */
+  offsetMs(): Promise<number>;
+  /** the error of `offsetMs` */
+  readonly errorMs: number;
+  /** how long the node may take to notice a shift */
+  readonly lagMs: number;
+  readonly canDrift: boolean;
+}
+
+export interface NodeDisk {
+  /** @returns the bytes that are free right afterwards */
+  fill?(): Promise<number>;
+  /** Undoes `fill`. @returns the free bytes */
+  empty?(): Promise<number>;
+  /** Writes a file without a flush. Call it before the nodes are killed, so that any later flush shows. */
+  writeUnflushed?(): Promise<void>;
+  /** Drops all that is not flushed. No node may use the disk. @returns whether unflushed writes are gone */
+  losePower(): Promise<boolean>;
+}
+
+/** `wipe` deletes the state, `backup` copies it, and `restore` goes back to the last copy. */
+export type StateChange = 'wipe' | 'backup' | 'restore';
+
+/** Of a node's state before and after a change, and of its backup; '' if there is none. */
+export type StateChecksums = Readonly<Record<'before' | 'after' | 'backup', string>>;
 
 export interface StopReport {
   readonly tookMs: number;
@@ -58,16 +178,6 @@ export interface StopReport {
   readonly exitCode: number | null;
   /** true when SIGTERM was enough */
   readonly graceful: boolean;
-}
-
-export interface Machines {
-  /** names this run in labels and directories */
-  readonly runId: string;
-  readonly nodes: readonly ClusterNode[];
-  /** the clock of a backend with its own time; absent: the machine's clock */
-  readonly time?: Time;
-  /** Ends every node, removes everything the cluster made, and checks that it is gone. Idempotent; never throws. */
-  close(): Promise<CloseReport>;
 }
 
 export interface CloseReport {
@@ -85,32 +195,19 @@ export interface Death {
   readonly said: string;
 }
 
-/**
- * What must be there before the nodes start, because a fault needs it; `preparationFor` (../lattice/cluster/open.ts) derives
- * it.
- */
+/** What must be there before the nodes start, because a fault needs it. `preparationFor` derives it. */
 export interface Preparation {
   /** every node runs on a clock of its own, which can be set */
-  readonly clocks: boolean;
+  readonly clocks?: boolean;
   /**
    * The nodes' state lies on disks that can be full or lose power; do not measure the cost of a flush there.
    * `nodesMin`: the fewest nodes that one such fault hits. Default: no disks.
    */
   readonly disks?: { readonly nodesMin: number };
-  /** guests will join, and containers need an image for them; default false */
-  readonly guests?: boolean;
-  /** the image that containers start with; default: the image under test */
-  readonly firstImage?: string | undefined;
 }
 
 export interface ClusterOptions {
-  /** 1–20 */
-  readonly nodes: number;
   readonly runId: string;
-  /** containers: the directory with docker-compose.yml and the node's source; default: this repository */
-  readonly checkout?: string | undefined;
-  /** default: no preparation */
-  readonly prepare?: Preparation;
   /** called with one line for each slow step */
   readonly progress?: (line: string) => void;
   /** Aborting it during the start cleans up, and the start rejects with the signal's reason. */
@@ -119,10 +216,6 @@ export interface ClusterOptions {
   readonly died?: (death: Death) => void;
   /** called with the result of the clean-up if the start fails */
   readonly cleanedUp?: (report: CloseReport) => void;
-  /** The zones of the first nodes, in their order. Default: no zones */
-  readonly zones?: readonly string[];
-  /** further environment for every node, overriding the cluster's own */
-  readonly env?: Readonly<Record<string, string>>;
 }
 
 /** Lines of a log that tell why a node did not start. */

@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import type { Grudges } from './fault-spec.ts';
 import {
   bridge,
   oneWay,
@@ -11,7 +12,6 @@ import {
   minorityThird,
   split,
 } from './grudges.ts';
-import type { Grudges } from '../faults/schema.ts';
 
 const clusterOf = (minLength: number) =>
   fc.uniqueArray(fc.stringMatching(/^[a-z0-9][a-z0-9-]{0,8}$/), { minLength, maxLength: 9 });

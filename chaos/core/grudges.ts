@@ -2,7 +2,7 @@
  * Partitions as pure functions from node names to grudges: for each node, the nodes whose packets it drops. Both ends
  * hold a grudge unless the partition is one-way. Every node has an entry, in the order of the names.
  */
-import type { Grudges } from '../faults/schema.ts';
+import type { Grudges } from './fault-spec.ts';
 
 /** One node against all others, both ways. */
 export function isolate(nodes: readonly string[], victim: string): Grudges {

@@ -1,20 +1,14 @@
 /** What the nemesis and the workloads work with, and what they report. */
-import type { Breakable } from '../lattice/cluster/open.ts';
-import type { ClusterNode, Machines } from './cluster.ts';
+import type { Cluster } from './cluster.ts';
+import type { Injector } from './fault-kind.ts';
 import type { Secrets } from './util/secrets.ts';
 import type { Time } from './util/time.ts';
 import type { Evidence } from './fault.ts';
 import type { History } from './history/history.ts';
 
-/** All that the nemesis and the runner need of a cluster. */
-export interface AnyCluster extends Breakable, Pick<Machines, 'time' | 'close'> {
-  readonly nodes: readonly Pick<ClusterNode, 'name' | 'logs'>[];
-  /** @returns null if the system has no leaders; then the seed chooses. @throws FaultError without a single one */
-  leader?(): Promise<string | null>;
-}
-
 export interface Lab {
-  readonly cluster: AnyCluster;
+  readonly cluster: Cluster;
+  readonly faults: Injector;
   readonly history: History;
   readonly time: Time;
   /** 0 ≤ x < 1, from the run's seed; decides what clients do */

@@ -1,13 +1,15 @@
 /** A lab for a caller of the nemesis outside a run, such as a benchmark or the control room. It gives no verdict. */
+import type { Injector } from './fault-kind.ts';
 import { History } from './history/history.ts';
 import type { Lab } from './lab.ts';
 import { Secrets } from './util/secrets.ts';
 import { MACHINE_TIME } from './util/time.ts';
 
-/** @param cluster of real nodes. @param history default: one that keeps nothing */
-export function standaloneLab(cluster: Lab['cluster'], history = new History(null)): Lab {
+/** @param cluster of real nodes, with its faults. @param history default: one that keeps nothing */
+export function standaloneLab(cluster: Lab['cluster'] & Injector, history = new History(null)): Lab {
   return {
     cluster,
+    faults: cluster,
     history,
     time: MACHINE_TIME,
     random: Math.random,

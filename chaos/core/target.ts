@@ -1,9 +1,8 @@
 /** A target is a system that the lab can break. A target file describes one, and a plug-in implements one. */
-import type { ClusterOptions, LabBackend } from './cluster.ts';
+import type { Cluster, ClusterOptions, LabBackend } from './cluster.ts';
 import type { Secrets } from './util/secrets.ts';
 import type { Environment } from './run/results.ts';
 import type { Schedule } from './nemesis/schedule.ts';
-import type { AnyCluster } from './lab.ts';
 import type { TargetSchema, Scenario } from './scenario/scenario.ts';
 
 export interface Target extends TargetSchema {
@@ -54,13 +53,13 @@ export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, Required<Pic
   /** learns what the files of the run must not show */
   readonly secrets: Secrets;
   /** for the nodes of a cluster that did not start */
-  readonly keepLogs: (nodes: AnyCluster['nodes']) => Promise<void>;
+  readonly keepLogs: (nodes: Cluster['nodes']) => Promise<void>;
 }
 
 type Reports = 'signal' | 'progress' | 'died' | 'cleanedUp';
 
 export interface Opened {
-  readonly cluster: AnyCluster;
+  readonly cluster: Cluster;
   /** the images that the nodes run */
   readonly images: readonly string[];
 }

@@ -7,7 +7,7 @@
  */
 import type { z } from 'zod';
 import type { Checker } from './checker.ts';
-import type { FaultSpec } from '../faults/registry.ts';
+import type { FaultSpec } from './fault-spec.ts';
 import type { Claims } from './history/properties.ts';
 import { LimitExceededError } from './lab.ts';
 import type { Lab } from './lab.ts';

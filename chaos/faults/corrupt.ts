@@ -4,16 +4,18 @@
  */
 import { z } from 'zod';
 import { NodeStartError } from '../core/cluster.ts';
+import type { ClusterNode } from '../core/cluster.ts';
+import type { FaultKind } from '../core/fault-kind.ts';
+import type { SpecOf } from '../core/fault-spec.ts';
+import { nodes } from '../core/fault-spec.ts';
 import type { Check, Fault } from '../core/fault.ts';
 import { seeded } from '../core/util/seeded.ts';
-import type { FaultKind, MakeBase } from './kind.ts';
-import type { StatefulNode } from './parts/disks.ts';
+import { kill } from './kill.ts';
+import { offered } from './parts/offered.ts';
 import { onTopOf, withChecks } from './parts/on-top.ts';
 import { onEach } from './parts/together.ts';
-import { nodes } from './schema.ts';
 
-const schema = z.strictObject({
-  kind: z.literal('corrupt'),
+const fields = {
   nodes,
   file: z
     .string()
@@ -22,61 +24,53 @@ const schema = z.strictObject({
     .describe('a path or pattern in the state directory; the largest such file is damaged. Default: any'),
   how: z.enum(['torn', 'flipped']).describe('torn: the file is truncated. flipped: one bit is flipped'),
   seed: z.int().min(0).max(0xffff_ffff).describe('which bytes'),
-});
-type Corrupt = z.infer<typeof schema>;
+};
+type Corrupt = SpecOf<typeof fields>;
 
-/** LMDB's two meta pages. Damage there would make a whole store unreadable, which is a different fault. */
+/** A store's header, such as LMDB's two meta pages. Damage there makes all of it unreadable: a different fault. */
 const HEAD_BYTES = 8_192;
-const STORE = 'store/data.mdb';
 
 const DAMAGE = `my ($file, $how, $share, $bit) = @ARGV; my $bytes = -s $file or die "the file is empty\\n";
 my $head = $bytes > ${HEAD_BYTES} ? ${HEAD_BYTES} : 0; my $at = $head + int($share * ($bytes - $head));
 open(F, "+<:raw", $file) or die $!; seek(F, $at, 0); read(F, my $byte, 1); seek(F, $at, 0);
 $how eq "torn" ? truncate(F, $at) : print F chr(ord($byte) ^ 1 << $bit); close(F) or die $!; print "$at $bytes"`;
 
-export const corrupt: FaultKind<typeof schema> = {
-  schema,
+export const corrupt: FaultKind<Corrupt> = {
+  name: 'corrupt',
+  label: 'damaged store',
+  fields,
+  needs: 'onState',
   effect: 'stopped',
   destroysState: true,
-  proof: 'The checksum of the file has changed.',
-  trials: ([first = '']) =>
-    schema.shape.how.options.map((how) => ({
-      name: `corrupt: ${how}`,
-      spec: { kind: 'corrupt', nodes: [first], file: STORE, how, seed: 1 },
-    })),
-  backends: {
-    containers: {
-      by: 'As `kill`, and a file is truncated, or one bit of it is flipped.',
-      anyProject: true,
-      make,
-    },
-    processes: { by: 'The same.', make },
-    simulated: null,
+  docs: {
+    does: 'As `kill`, and a file is truncated, or one bit of it is flipped.',
+    proof: 'The checksum of the file has changed.',
   },
+  examples: ({ nodes: [first] }) =>
+    Object.fromEntries(fields.how.options.map((how) => [how, { nodes: [first], how, seed: 1 }])),
+  make: (spec, cluster) =>
+    onEach(spec.nodes, cluster.nodes, (node) =>
+      damaged(spec, node, kill.make({ kind: 'kill', nodes: [node.name] }, cluster)),
+    ),
 };
 
-function make(spec: Corrupt, site: { readonly nodes: readonly StatefulNode[] }, makeBase: MakeBase): Fault {
-  return onEach(spec.nodes, site.nodes, (node) =>
-    damaged(spec, node, makeBase({ kind: 'kill', nodes: [node.name] })),
-  );
-}
-
-function damaged(spec: Corrupt, node: StatefulNode, kill: Fault): Fault {
+function damaged(spec: Corrupt, node: ClusterNode, killed: Fault): Fault {
+  const onState = (script: string): Promise<string> => offered(node.onState?.(script));
   const find = `file=$(find . -type f -path './${spec.file ?? '*'}' ! -name '.lab-*' -exec ls -S {} + | head -n 1)`;
   const refusals: Check[] = [];
   const lift = (): Promise<number> =>
-    kill.lift().catch(async (error: unknown) => {
+    killed.lift().catch(async (error: unknown) => {
       if (!(error instanceof NodeStartError)) throw error;
       refusals.push({
         claim: `${node.name} refused to start, and got its undamaged file back: ${error.message}`,
         holds: true,
       });
-      await node.onState('cp .lab-undamaged "$(cat .lab-damaged)"');
-      return kill.lift();
+      await onState('cp .lab-undamaged "$(cat .lab-damaged)"');
+      return killed.lift();
     });
   const change = async (): Promise<readonly Check[]> => {
     const random = seeded(spec.seed);
-    const output = await node.onState(`${find}
+    const output = await onState(`${find}
 [ -n "$file" ] || { echo 'there is no such file' >&2; exit 1; }
 cp "$file" .lab-undamaged; echo "$file" >.lab-damaged
 place=$(perl -e '${DAMAGE}' "$file" ${spec.how} ${random().toFixed(9)} ${Math.floor(random() * 8)})
@@ -90,11 +84,11 @@ echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`);
     return [{ claim: `${node.name}: ${damage} (${before} → ${after})`, holds: before !== after }];
   };
   return {
-    ...onTopOf(kill, { name: 'corrupt', means: `a file is ${spec.how}`, change }),
+    ...onTopOf(killed, { name: 'corrupt', means: `a file is ${spec.how}`, change }),
     lift,
     heal: async (options) => {
       await lift();
-      return withChecks(await kill.heal(options), refusals);
+      return withChecks(await killed.heal(options), refusals);
     },
   };
 }

@@ -1,47 +1,43 @@
 /** Starts processes beside nodes that do nothing but use processor time. */
 import { z } from 'zod';
-import { HOG_SECONDS_MAX } from '../backends/lab-node.ts';
-import type { Hogs, LabNode } from '../backends/lab-node.ts';
-import type { FaultKind } from './kind.ts';
+import type { ClusterNode, Hogs } from '../core/cluster.ts';
+import { HOG_SECONDS_MAX } from '../core/cluster.ts';
+import type { FaultKind } from '../core/fault-kind.ts';
+import type { SpecOf } from '../core/fault-spec.ts';
+import { nodes } from '../core/fault-spec.ts';
+import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
 import { onEach } from './parts/together.ts';
-import { nodes } from './schema.ts';
 
-const schema = z.strictObject({
-  kind: z.literal('cpu-hog'),
+const fields = {
   nodes,
   hogs: z.int().min(1).max(16).describe('busy processes beside each of these nodes'),
-});
+};
 
 /** Processor time that proves that the busy processes run. A healthy node uses a hundredth of it. */
 const USED_MS_MIN = 500;
 
-export const cpuHog: FaultKind<typeof schema> = {
-  schema,
-  effect: 'blurred',
-  proof: 'These processes run and use processor time.',
-  trials: ([first = '']) => [{ name: 'cpu hog: 4', spec: { kind: 'cpu-hog', nodes: [first], hogs: 4 } }],
-  backends: {
-    containers: {
-      by: "Extra processes in the node's container keep the processors busy.",
-      make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => busyNeighbours(spec.hogs, node)),
-    },
-    processes: {
-      by: 'Extra processes keep the processors busy.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => busyNeighbours(spec.hogs, node)),
-    },
-    simulated: null,
+export const cpuHog: FaultKind<SpecOf<typeof fields>> = {
+  name: 'cpu-hog',
+  label: 'busy processors',
+  fields,
+  needs: 'hog',
+  docs: {
+    does: 'Extra processes beside the node keep the processors busy.',
+    proof: 'These processes run and use processor time.',
   },
+  examples: ({ nodes: [first] }) => ({ four: { nodes: [first], hogs: 4 } }),
+  make: (spec, cluster) => onEach(spec.nodes, cluster.nodes, (node) => busyNeighbours(spec.hogs, node)),
 };
 
-function busyNeighbours(count: number, node: LabNode): StepFault {
+function busyNeighbours(count: number, node: ClusterNode): StepFault {
   let hogs: Hogs | null = null;
   let before = 0;
   return new StepFault({
     name: 'cpu-hog',
     means: `${count} busy processes beside ${node.name}, for ${HOG_SECONDS_MAX} s at most`,
     inject: async () => {
-      hogs = await node.hog(count);
+      hogs = await offered(node.hog?.(count));
       before = await hogs.cpuMs();
     },
     inForce: async () => {

@@ -1,41 +1,41 @@
 /** Fills the disk of nodes to the last byte. The disk is a small file system that holds only their state. */
-import { z } from 'zod';
-import type { Check, Fault } from '../core/fault.ts';
-import type { FaultKind } from './kind.ts';
-import { disksOf } from './parts/disks.ts';
+import type { FaultKind } from '../core/fault-kind.ts';
+import type { NodesSpec } from '../core/fault-spec.ts';
+import type { Check } from '../core/fault.ts';
+import { disksOf, whyNotOnDisks } from './parts/disks.ts';
 import type { DiskUser, UsedDisk } from './parts/disks.ts';
+import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
 import { onEach } from './parts/together.ts';
-import { nodes } from './schema.ts';
-
-const schema = z.strictObject({ kind: z.literal('disk-full'), nodes });
 
 /** A store has up to some megabytes free inside its own files. The check writes up to 10 MB to use them up. */
 const LARGE = 50_000;
 const WRITES_MAX = 200;
 const SMALL = 10;
 
-export const diskFull: FaultKind<typeof schema> = {
-  schema,
+export const diskFull: FaultKind<NodesSpec> = {
+  name: 'disk-full',
+  label: 'disk full',
+  needs: 'disk',
   effect: 'no-writes',
-  needs: 'disks',
-  proof: 'The disk has no free byte, and a node of the lattice acknowledges no write.',
-  trials: ([first = '']) => [{ name: 'disk full', spec: { kind: 'disk-full', nodes: [first] } }],
-  backends: {
-    containers: { by: 'A helper container fills the ext4 disk.', anyProject: true, make },
-    processes: 'this fault needs containers',
-    simulated: null,
+  docs: {
+    does: 'A file fills the disk.',
+    proof: 'The disk has no free byte. If the lab can write to the node, no write is acknowledged.',
+  },
+  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  whyNot: (spec, { nodes }) =>
+    disksOf(spec.nodes, nodes).some(({ disk }) => disk.fill === undefined)
+      ? 'these disks cannot be filled'
+      : whyNotOnDisks(spec.nodes, nodes),
+  make: (spec, { nodes }) => {
+    const disks = disksOf(spec.nodes, nodes);
+    return onEach(
+      disks.map(({ name }) => name),
+      disks,
+      fullDisk,
+    );
   },
 };
-
-function make(spec: z.infer<typeof schema>, site: { readonly nodes: readonly DiskUser[] }): Fault {
-  const disks = disksOf(spec.nodes, site.nodes);
-  return onEach(
-    disks.map(({ name }) => name),
-    disks,
-    fullDisk,
-  );
-}
 
 function fullDisk({ name, disk, users }: UsedDisk): StepFault {
   let free = Number.NaN;
@@ -46,9 +46,9 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
   return new StepFault({
     name: 'disk-full',
     means: `a file fills the disk of ${name}`,
-    inject: async () => void (free = await disk.fill()),
+    inject: async () => void (free = await offered(disk.fill?.())),
     inForce: () => checks(true),
-    lift: async () => void (free = await disk.empty()),
+    lift: async () => void (free = await offered(disk.empty?.())),
     healed: () => checks(false),
   });
 }
@@ -56,9 +56,9 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
 /** @returns nothing for a node to which the lab cannot write by itself */
 async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly Check[]> {
   if (node.tryWrite === undefined) return [];
-  let { taken, said } = await node.tryWrite(isFull ? LARGE : SMALL);
-  for (let count = 1; isFull && taken && count < WRITES_MAX; count += 1)
-    ({ taken, said } = await node.tryWrite(LARGE));
-  const claim = `${node.name}: a write is ${isFull ? 'not ' : ''}acknowledged (${said})`;
-  return [{ claim, holds: taken !== isFull }];
+  let { isAccepted, answer } = await node.tryWrite(isFull ? LARGE : SMALL);
+  for (let count = 1; isFull && isAccepted && count < WRITES_MAX; count += 1)
+    ({ isAccepted, answer } = await node.tryWrite(LARGE));
+  const claim = `${node.name}: a write is ${isFull ? 'not ' : ''}acknowledged (${answer})`;
+  return [{ claim, holds: isAccepted !== isFull }];
 }

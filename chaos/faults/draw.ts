@@ -2,12 +2,11 @@
  * Draws the faults of a random run, each after the recovery from the one before. Sometimes a second fault overlaps a
  * partition. Only one fault affects the links at a time, so that each can be proven.
  */
+import type { FaultSpec, Grudges } from '../core/fault-spec.ts';
 import { bridge, halves, isolate, majoritiesRing, minorityThird, oneWay } from '../core/grudges.ts';
-import type { FaultSpec } from './registry.ts';
-import type { Grudges } from './schema.ts';
 import { oneOf, shuffled } from '../core/util/seeded.ts';
 import { ScenarioUnsupportedError } from '../core/lab.ts';
-import type { Cast, Planned } from '../core/scenario/scheduled.ts';
+import type { PlanContext, Planned } from '../core/scenario/scheduled.ts';
 
 const DURATION_MS = 60_000;
 const HOLD_MS = [2_000, 12_000] as const;
@@ -78,22 +77,22 @@ const ANY: readonly Make[] = [partition, partition, partition, partition, ...STR
 
 /**
  * @param roles ports that a partition may cut alone. The nodes must use them with each other, or the cut is unproven
- * @returns one round for each fault. Without the recoveries between them, all end within the cast's duration
+ * @returns one round for each fault. Without the recoveries between them, all end within the run's duration
  */
-export function drawFaults(cast: Cast, roles: readonly string[] = []): readonly Planned[] {
-  const { random, durationMs } = cast;
+export function drawFaults(context: PlanContext, roles: readonly string[] = []): readonly Planned[] {
+  const { random, durationMs } = context;
   const steps: Planned[] = [];
   for (let round = 1, leftMs = durationMs ?? DURATION_MS; ; round += 1) {
     const [at, holdMs] = [between(CALM_MS, random), between(HOLD_MS, random)];
     if ((leftMs -= at + holdMs) < 0) return steps;
-    const spec = drawOne(ANY, cast, roles);
+    const spec = drawOne(ANY, context, roles);
     steps.push({ round, at, holdMs, spec });
     if (spec.kind === 'partition' && holdMs > 4 * INSIDE_MS && random() < DOUBLE_SHARE)
       steps.push({
         round,
         at: at + INSIDE_MS,
         holdMs: holdMs - 2 * INSIDE_MS,
-        spec: drawOne(STRUCK, cast, roles),
+        spec: drawOne(STRUCK, context, roles),
       });
   }
 }
@@ -101,7 +100,7 @@ export function drawFaults(cast: Cast, roles: readonly string[] = []): readonly 
 /** Draws again if this backend does not support the fault. */
 function drawOne(
   makes: readonly Make[],
-  { layout: { nodes }, random, supports }: Cast,
+  { layout: { nodes }, random, supports }: PlanContext,
   roles: readonly string[],
 ): FaultSpec {
   for (let draws = 0; draws < DRAWS_MAX; draws += 1) {

@@ -1,61 +1,43 @@
 /** `kill` ends nodes with SIGKILL, and `stop` with SIGTERM. At the heal, they start again with the state they had. */
-import { z } from 'zod';
-import type { Process } from '../backends/lab-node.ts';
-import type { Breaking } from './kind.ts';
-import { onProcesses } from './parts/process.ts';
+import type { FaultKind } from '../core/fault-kind.ts';
+import type { NodesSpec } from '../core/fault-spec.ts';
 import type { ProcessSteps } from './parts/process.ts';
-import { byTurn, hostsOf } from '../lattice/cluster/simulated/network.ts';
-import { nodes } from './schema.ts';
+import { onProcesses } from './parts/process.ts';
 
-export const kill = ending('kill', 'SIGKILL', (node) => node.kill());
+export const kill = ending('kill', 'killed', 'SIGKILL', (node) => node.kill());
 
-export const stop = ending('stop', 'SIGTERM', async (node) => {
-  const at = Date.now();
+export const stop = ending('stop', 'stopped', 'SIGTERM', async (node, time) => {
+  const at = time.epochMs();
   await node.stop();
   return at;
 });
 
-/** @param end returns when the signal was sent, ms since the epoch */
-function ending<Kind extends string>(kind: Kind, signal: string, end: (node: Process) => Promise<number>) {
-  const steps: ProcessSteps = {
-    kind,
-    means: `${signal} to`,
-    inject: end,
-    heal: async (node) => (await node.start()).launchedAt,
-    check: (node, { state }) => ({
-      claim: `${node}: its processes are gone`,
-      holds: state === 'stopped',
-    }),
-    port: { wanted: 'refused' },
-  };
-  const by = `The lab sends ${signal}.`;
-  const breaking: Breaking<{ readonly kind: Kind; readonly nodes: readonly string[] }> = {
+function ending(
+  name: string,
+  label: string,
+  signal: string,
+  inject: ProcessSteps['inject'],
+): FaultKind<NodesSpec> {
+  return {
+    name,
+    label,
     effect: 'stopped',
-    proof: 'The process is gone. In the lattice, its port also refuses connections.',
-    trials: ([first = '']) => [{ name: kind, spec: { kind, nodes: [first] } }],
-    backends: {
-      containers: { by, anyProject: true, make: (spec, site) => onProcesses(spec.nodes, site.nodes, steps) },
-      processes: { by, make: (spec, site) => onProcesses(spec.nodes, site.nodes, steps) },
-      simulated: byTurn({
-        turn: (spec, site) => {
-          const struck = hostsOf(site, spec.nodes);
-          return {
-            begin: () => {
-              for (const host of struck) host.kill();
-              return () => {
-                for (const host of struck) if (!host.isUp) host.start();
-              };
-            },
-            checks: (isOn) => [
-              {
-                claim: isOn ? 'the nodes are down' : 'the nodes are up',
-                holds: struck.every(({ isUp }) => isUp !== isOn),
-              },
-            ],
-          };
-        },
-      }),
+    docs: {
+      does: `Sends ${signal}.`,
+      proof: 'The process is gone. If the lab knows a request for it, that is refused.',
     },
+    examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+    make: (spec, cluster) =>
+      onProcesses(spec.nodes, cluster, {
+        kind: name,
+        means: `${signal} to`,
+        inject,
+        heal: async (node) => (await node.start()).launchedAt,
+        check: (node, { state }) => ({
+          claim: `${node}: its processes are gone`,
+          holds: state === 'stopped',
+        }),
+        port: { wanted: 'refused' },
+      }),
   };
-  return { ...breaking, schema: z.strictObject({ kind: z.literal(kind), nodes }) };
 }

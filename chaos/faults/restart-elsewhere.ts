@@ -1,46 +1,37 @@
 /** Restarts nodes at another address. The other nodes only know the old one and must find them again. */
-import { z } from 'zod';
+import { ANSWER_LIMIT_MS } from '../core/cluster.ts';
+import type { ClusterNode } from '../core/cluster.ts';
+import type { FaultKind } from '../core/fault-kind.ts';
+import type { NodesSpec } from '../core/fault-spec.ts';
 import type { Check } from '../core/fault.ts';
-import { answers } from '../lattice/cluster/ask-node.ts';
-import type { LabNode } from '../backends/lab-node.ts';
-import type { FaultKind } from './kind.ts';
+import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
 import { onEach } from './parts/together.ts';
-import { nodes } from './schema.ts';
 
-const schema = z.strictObject({ kind: z.literal('restart-elsewhere'), nodes });
-
-export const restartElsewhere: FaultKind<typeof schema> = {
-  schema,
+export const restartElsewhere: FaultKind<NodesSpec> = {
+  name: 'restart-elsewhere',
+  label: 'restart at another address',
+  needs: 'startElsewhere',
   effect: 'restarted',
-  proof: 'The address of the node has changed, and the node answers there.',
-  trials: ([first = '']) => [
-    { name: 'restart elsewhere', spec: { kind: 'restart-elsewhere', nodes: [first] } },
-  ],
-  backends: {
-    containers: {
-      by: 'The node restarts while its old IP address is taken, so it gets another one.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, startElsewhere),
-    },
-    processes: {
-      by: 'The node restarts with other ports.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, startElsewhere),
-    },
-    simulated: null,
+  docs: {
+    does: 'Restarts the node with another IP address, or other ports.',
+    proof: 'The address of the node has changed, and the node answers there.',
   },
+  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  make: (spec, cluster) => onEach(spec.nodes, cluster.nodes, startElsewhere),
 };
 
-function startElsewhere(node: LabNode): StepFault {
+function startElsewhere(node: ClusterNode): StepFault {
   let moved = { from: '', to: '' };
   const isThere = async (): Promise<Check> => ({
     claim: `${node.name} answers at its new address`,
-    holds: await answers(node.url),
+    holds: (await node.ask?.(ANSWER_LIMIT_MS)) === 'answered',
   });
   return new StepFault({
     name: 'restart-elsewhere',
     means: `SIGKILL to ${node.name}, and a restart at another address`,
     inject: async () => {
-      moved = await node.startElsewhere();
+      moved = await offered(node.startElsewhere?.());
     },
     inForce: async () => [
       {

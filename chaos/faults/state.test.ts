@@ -2,12 +2,13 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
-import type { ProcessSite } from '../lattice/cluster/processes/cluster.ts';
+import { changeFiles } from '../backends/state.ts';
 import { NodeStartError } from '../core/cluster.ts';
+import type { Cluster, StateChange } from '../core/cluster.ts';
+import { injectorOf } from '../core/fault-kind.ts';
+import type { FaultSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
-import { StepFault } from './parts/steps.ts';
-import { kindOf } from './registry.ts';
-import type { FaultSpec } from './registry.ts';
+import { BUILT_IN_FAULTS } from './index.ts';
 
 let file = '';
 
@@ -51,7 +52,7 @@ it.each(['torn', 'flipped'] as const)('gives a %s file back only to a node that 
   });
   const careless = faultOf(spec);
   await careless.inject();
-  expect(await careless.heal()).toMatchObject({ checks: [] });
+  expect(await careless.heal()).toMatchObject({ checks: [{ claim: 'a runs again' }] });
   expect(readFileSync(file, 'utf8')).not.toBe('old');
 });
 
@@ -65,10 +66,21 @@ async function isProven(kind: 'wipe' | 'backup' | 'restore'): Promise<boolean> {
 function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
   const cwd = path.dirname(path.dirname(file));
   const onState = async (script: string) => String(execFileSync('bash', ['-ec', script], { cwd })).trim();
-  const site = { nodes: [{ name: 'a', onState }] } as unknown as ProcessSite;
-  const way = kindOf(spec).backends.processes;
-  if (typeof way === 'string') throw new Error('unsupported');
-  const none = async () => [];
-  const steps = { inject: async () => undefined, lift: async () => start(), inForce: none, healed: none };
-  return way.make(spec, site, () => new StepFault({ name: '', means: '', ...steps }));
+  let state = 'running';
+  const become = (next: string) => async () => void (state = next);
+  const node = {
+    name: 'a',
+    freezeMethods: [],
+    onState,
+    changeState: (change: StateChange) => changeFiles({ onState }, change),
+    status: async () => ({ state }),
+    kill: become('stopped'),
+    freeze: become('frozen'),
+    start: async () => {
+      start();
+      state = 'running';
+      return { launchedAt: 0 };
+    },
+  };
+  return injectorOf(BUILT_IN_FAULTS, { nodes: [node] } as unknown as Cluster).fault(spec);
 }

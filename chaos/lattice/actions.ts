@@ -1,6 +1,6 @@
 /** The steps of the lattice's scenarios that are no faults, by their verb. */
 import { z } from 'zod';
-import { namedBy } from '../faults/registry.ts';
+import { namedBy } from '../core/fault-spec.ts';
 import type { Hold } from '../core/workload.ts';
 import { endOf } from '../core/nemesis/schedule.ts';
 import type { ActionStep, Step } from '../core/nemesis/schedule.ts';

@@ -14,10 +14,11 @@ import { noFailedWrites } from './checkers/no-failed-writes.ts';
 import { PROBED } from './checkers/probed.ts';
 import { proofs } from './checkers/proofs.ts';
 import { modeTraffic, privateTraffic } from './checkers/traffic.ts';
+import { LATTICE_FAULTS } from './faults/index.ts';
 import { LEDGER_CHECKERS } from './ledger/checkers.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
 import type { Workload } from '../core/workload.ts';
-import type { LabCluster } from './cluster/open.ts';
+import type { OpenedCluster } from './cluster/open.ts';
 import { LatticeDriver } from './driver.ts';
 import { Settings } from './settings.ts';
 
@@ -44,6 +45,7 @@ export const DIALECT: TargetSchema = {
     const nodes = Array.from({ length: count ?? NODES }, (_, i) => `node${i + 1}`);
     return { nodes, servers: nodes, services: new Map(), ports: ['p2p', 'http'] };
   },
+  faults: LATTICE_FAULTS,
   workloads: [workloadOf()],
   settings: Settings.shape,
   problemOf: problemOfActions,
@@ -53,7 +55,7 @@ export const DIALECT: TargetSchema = {
 export function workloadOf(ledger?: string): Workload {
   return {
     name: 'lattice',
-    open: (lab, schedule) => new LatticeDriver(lab, lab.cluster as LabCluster, schedule, ledger),
+    open: (lab, schedule) => new LatticeDriver(lab, lab.cluster as OpenedCluster, schedule, ledger),
     claims: {
       ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
       ledger: Claim,

@@ -3,7 +3,7 @@
  * node took after the heal. The clients never pause, so roots are compared only at the end.
  */
 import { isLinkedWithAll } from './cluster/linked.ts';
-import type { LabCluster } from './cluster/open.ts';
+import type { OpenedCluster } from './cluster/open.ts';
 import { RECOVERY } from '../core/history/measures.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import type { Action, Clients as Running, FaultWatch, Injection } from '../core/workload.ts';
@@ -46,7 +46,7 @@ export class LatticeDriver implements Running {
   /** @param ledgerProgram default: this checkout's */
   constructor(
     lab: Lab,
-    cluster: LabCluster,
+    cluster: OpenedCluster,
     { settings, claims }: Pick<Schedule, 'settings' | 'claims'>,
     ledgerProgram?: string,
   ) {

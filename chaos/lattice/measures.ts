@@ -2,11 +2,11 @@
  * What is measured of a single fault, while it is in force and when it is lifted. Faults that overlap others are not
  * measured, because their times would mean nothing. Checkers compare the times with their budgets.
  */
+import type { FaultSpec } from '../core/fault-spec.ts';
 import { isCut } from '../core/grudges.ts';
-import type { FaultSpec } from '../faults/registry.ts';
-import { lungsOf } from '../faults/schema.ts';
 import { modeAfterCut } from '../core/history/measures.ts';
 import { BUDGETS_MS } from './budgets.ts';
+import { lungsOf } from './cluster/lungs.ts';
 import type { Play } from './steps.ts';
 import { until } from './steps.ts';
 import { longestUnseenMs } from './workloads/unique-facts.ts';
@@ -28,7 +28,7 @@ const NOTICE_LIMIT_MS = 30_000;
 
 /** Resolves when all others count a killed node as gone. @returns null unless the fault kills exactly one node */
 export async function untilNoticed(play: Play, spec: FaultSpec): Promise<number | null> {
-  const [victim, ...more] = spec.kind === 'kill' ? spec.nodes : [];
+  const [victim, ...more] = spec.kind === 'kill' ? (spec.nodes ?? []) : [];
   if (victim === undefined || more.length > 0) return null;
   const others = play.members.filter(({ node }) => node.name !== victim);
   return until(play, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
@@ -46,12 +46,13 @@ export function measureInForce(play: Play, struck: Struck): void {
       budgetMs: BUDGETS_MS.noticed,
       round,
     });
-  if (spec.kind !== 'partition' || lungsOf(spec) === 'http') return;
+  const { grudges } = spec;
+  if (grudges === undefined || lungsOf(spec) === 'http') return;
   const [mode, budgetMs] =
     lungsOf(spec) === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
   const names = play.members.map(({ node }) => node.name);
   const isAlone = (node: string): boolean =>
-    names.every((other) => other === node || isCut(spec.grudges, node, other));
+    names.every((other) => other === node || isCut(grudges, node, other));
   for (const node of names.filter(isAlone)) {
     const latest = play.observer.latest(node);
     const at = latest?.status.sync_mode === mode ? latest.modeSince : Infinity;

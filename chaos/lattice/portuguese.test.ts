@@ -3,16 +3,16 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { adapterCheckersOf, OF_DATA } from '../workloads/adapter/index.ts';
-import { FAULT_LABELS } from '../faults/labels.ts';
 import { modeAfterCut, RECOVERY } from '../core/history/measures.ts';
 import { PromiseId } from '../core/util/promises.ts';
 import { Verdict } from '../core/verdict.ts';
 import { remarksOf, tablesOf, totalOf } from '../report/gate.ts';
 import type { Attempt, Gate } from '../core/run/results.ts';
 import { claimsOf } from '../core/scenario/file.ts';
-import { PORTUGUESE } from '../report/portuguese.ts';
 import { inPortuguese } from '../report/translation.ts';
 import { checkersOf } from '../core/run/judgement.ts';
+import { PORTUGUESE } from '../report/portuguese.ts';
+import { CUT_LABELS, LATTICE_FAULTS } from './faults/index.ts';
 import { SCENARIOS } from './scenarios/index.ts';
 import { LATTICE } from './target.ts';
 
@@ -27,7 +27,12 @@ it('translates every claim and scenario of the lattice', () => {
 
 it("translates the claims of any target, and the faults' labels, without the lattice", () => {
   const claims = [...OF_DATA, ...adapterCheckersOf({ availability: 1_000 })].map(({ claim }) => claim);
-  const texts = [...claims, ...Object.values(FAULT_LABELS)];
+  const texts = [
+    ...claims,
+    ...Object.values(CUT_LABELS),
+    'partition',
+    ...LATTICE_FAULTS.flatMap(({ name, label = name }) => (typeof label === 'string' ? label : [])),
+  ];
   expect(texts.filter((text) => inPortuguese(text) === text)).toEqual([]);
 });
 

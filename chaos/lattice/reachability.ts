@@ -3,7 +3,6 @@
  * still travel. Checkers ask about the past; the driver asks about now, to know what to wait for.
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
-import type { Lung } from './cluster/cluster.ts';
 import {
   cutsLink,
   excuses,
@@ -17,6 +16,7 @@ import { split } from '../core/grudges.ts';
 import { limitMs } from './budgets.ts';
 import type { Op, OpOf } from '../core/history/op.ts';
 import { LAB } from '../core/history/events.ts';
+import type { Lung } from './cluster/lungs.ts';
 import { OBSERVED } from './observations.ts';
 
 export interface Situation {

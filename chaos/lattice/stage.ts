@@ -1,6 +1,6 @@
 /** What the lattice's driver works with: the lab, a client for every node, and an observer of their status. */
 import { LatticeClient } from './cluster/client.ts';
-import type { LabCluster } from './cluster/open.ts';
+import type { OpenedCluster } from './cluster/open.ts';
 import { Serial } from '../core/util/serial.ts';
 import type { Lab } from '../core/lab.ts';
 import { Reachability } from './reachability.ts';
@@ -9,7 +9,7 @@ import { Observer } from './workloads/observer.ts';
 import { Recorder } from './workloads/recorder.ts';
 
 export interface Stage extends Lab {
-  readonly cluster: LabCluster;
+  readonly cluster: OpenedCluster;
   readonly members: readonly Member[];
   readonly recorder: Recorder;
   readonly observer: Observer;
@@ -22,7 +22,7 @@ export interface Stage extends Lab {
 const REQUEST_TIMEOUT_MS = 10_000;
 
 /** The observer polls from now on. @param statusEveryMs also the measurement error of every mode change */
-export function openStage(lab: Lab, cluster: LabCluster, statusEveryMs: number): Stage {
+export function openStage(lab: Lab, cluster: OpenedCluster, statusEveryMs: number): Stage {
   const members = cluster.nodes.map((node) => ({
     node,
     client:

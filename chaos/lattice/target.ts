@@ -1,8 +1,7 @@
 /** The lattice as a target of the lab. */
 import { nodeImageOf } from '../backends/docker/image.ts';
-import type { OpenOptions } from '../backends/open.ts';
-import { openLabCluster } from './cluster/open.ts';
-import { preparationFor } from '../faults/registry.ts';
+import { openCluster } from './cluster/open.ts';
+import type { OpenOptions } from './cluster/open.ts';
 import { PromiseId } from '../core/util/promises.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Target } from '../core/target.ts';
@@ -10,6 +9,7 @@ import { checkersOf } from '../core/run/judgement.ts';
 import { budgets, STRICT_SAMPLES } from './checkers/budgets.ts';
 import { DIALECT, workloadOf } from './dialect.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
+import { latticePreparationFor } from './faults/index.ts';
 import { TRANSLATIONS } from './portuguese.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
 
@@ -38,10 +38,10 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     translations: TRANSLATIONS,
     parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
     open: async ({ backend, nodes, schedule, ...options }) => {
-      const prepare = preparationFor(specsOf(schedule));
+      const prepare = latticePreparationFor(specsOf(schedule));
       const count = DIALECT.layout(nodes).nodes.length;
       const { seed } = schedule;
-      const cluster = await openLabCluster(backend, { ...build, ...options, nodes: count, seed, prepare });
+      const cluster = await openCluster(backend, { ...build, ...options, nodes: count, seed, prepare });
       return {
         cluster,
         images: [nodeImageOf(build.checkout), prepare.firstImage].filter((image) => image !== undefined),

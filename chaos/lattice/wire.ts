@@ -3,12 +3,12 @@ import { readFile } from 'node:fs/promises';
 import net from 'node:net';
 import path from 'node:path';
 import { HTTP_PORT, P2P_PORT } from './cluster/ports.ts';
-import type { ContainerSite } from './cluster/containers/cluster.ts';
-import type { AnySite } from '../backends/open.ts';
-import type { ProcessSite } from './cluster/processes/cluster.ts';
-import type { SimulatedSite } from './cluster/simulated/cluster.ts';
-import type { Lung } from './cluster/cluster.ts';
+import type { ContainerCluster } from './cluster/containers/cluster.ts';
+import type { ProcessCluster } from './cluster/processes/cluster.ts';
+import type { SimulatedCluster } from './cluster/simulated/cluster.ts';
 import { flowsIn } from './capture.ts';
+import type { Lung } from './cluster/lungs.ts';
+import type { OpenedCluster } from './cluster/open.ts';
 
 /** What a node has sent to other nodes on one lung, without the headers of TCP and IP. */
 interface Sent {
@@ -30,7 +30,7 @@ const CONTROL = 'GET /health?asked-in-the-open HTTP/1.0\r\n\r\n';
  *
  * @param peer a node that it reaches
  */
-export async function capture(site: AnySite, node: string, peer: string): Promise<EndCapture> {
+export async function capture(site: OpenedCluster, node: string, peer: string): Promise<EndCapture> {
   if (site.backend === 'simulated') return count(site, node);
   const end = site.backend === 'containers' ? await tcpdump(site, node) : tapProxies(site, node);
   return async () => {
@@ -47,7 +47,7 @@ export async function capture(site: AnySite, node: string, peer: string): Promis
  * @returns the first `wanted` bytes of the answer, or fewer if the node closed the connection; null: no answer
  */
 export async function dial(
-  site: ContainerSite | ProcessSite,
+  site: ContainerCluster | ProcessCluster,
   from: string,
   to: string,
   lung: Lung,
@@ -78,7 +78,7 @@ base64 -d <<<"$1" >&3; timeout ${ANSWER_SECONDS} head -c ${wanted} <&3 | base64 
 }
 
 /** The key that the members use now. */
-export async function clusterKeyOf(site: ContainerSite | ProcessSite, node: string): Promise<Buffer> {
+export async function clusterKeyOf(site: ContainerCluster | ProcessCluster, node: string): Promise<Buffer> {
   const text = await (site.backend === 'containers'
     ? named(site.nodes, node).inside('cat "$AETHEL_CLUSTER_KEY_FILE"')
     : readFile(path.join(site.directory, 'cluster.key'), 'utf8'));
@@ -87,7 +87,7 @@ export async function clusterKeyOf(site: ContainerSite | ProcessSite, node: stri
 
 type Streams = Readonly<Record<Lung, readonly Buffer[]>>;
 
-async function tcpdump({ nodes }: ContainerSite, name: string): Promise<() => Promise<Streams>> {
+async function tcpdump({ nodes }: ContainerCluster, name: string): Promise<() => Promise<Streams>> {
   const { sidecar, address } = named(nodes, name);
   const peers = nodes.filter((other) => other.name !== name && other.state !== 'stopped');
   const filter = `tcp and src host ${address} and (${peers.map((peer) => `dst host ${peer.address}`).join(' or ')})`;
@@ -110,7 +110,7 @@ kill $(cat $1.pid); base64 -w0 $1; rm $1 $1.*`;
   };
 }
 
-function tapProxies({ links }: ProcessSite, node: string): () => Promise<Streams> {
+function tapProxies({ links }: ProcessCluster, node: string): () => Promise<Streams> {
   const taps = links.all
     .filter(({ from, to }) => from === node || to === node)
     .map(({ from, lung, proxy }) => ({ lung, end: proxy.tap(from === node ? 'toTarget' : 'toDialler') }));
@@ -119,7 +119,7 @@ function tapProxies({ links }: ProcessSite, node: string): () => Promise<Streams
   return async () => ({ p2p: on('p2p'), http: on('http') });
 }
 
-function count({ simulation: { traffic }, hosts }: SimulatedSite, node: string): EndCapture {
+function count({ simulation: { traffic }, hosts }: SimulatedCluster, node: string): EndCapture {
   const sent = { p2p: { bytes: 0, streams: [] }, http: { bytes: 0, streams: [] } };
   traffic.tap = (_kind, bytes, from, _to, lung) => {
     if (from === hosts.get(node)?.number) sent[lung].bytes += bytes;

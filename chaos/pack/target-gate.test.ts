@@ -4,7 +4,7 @@ import { LATTICE } from '../lattice/target.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { ANY_TARGET } from '../compose/dialect.ts';
 import { recoveryFrom } from '../core/history/measures.ts';
-import type { AnyCluster, Lab } from '../core/lab.ts';
+import type { Lab } from '../core/lab.ts';
 import type { Attempt, Gate, GateResults } from '../core/run/results.ts';
 import { FILES, writeJson } from '../core/run/run-directory.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
@@ -16,6 +16,7 @@ import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import type { Cluster } from '../core/cluster.ts';
 
 const { jest } = import.meta;
 beforeEach(() => {
@@ -93,11 +94,12 @@ async function verifiedPack(directory: string, packed: Parameters<typeof writePa
 
 /** A system whose node crashes in the experiment `crash`. */
 function targetOf(breaks: readonly string[]): Target {
-  const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as AnyCluster;
+  const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as Cluster;
   const recover = async (lab: Lab, from: number): Promise<void> =>
     lab.measured({ what: recoveryFrom(0), from, ms: 1, budgetMs: null, round: 0 });
   return {
     name: 'db',
+    faults: [],
     properties: [],
     layout: () => ({ nodes: ['db-1'], servers: ['db-1'], services: new Map(), ports: [] }),
     workloads: ANY_TARGET.workloads.map((one, i) => ({

@@ -24,7 +24,10 @@ interface Packed {
 /** @returns the number of files. Throws RangeError if there are more or larger files than `verify` accepts. */
 export function writePack(directory: string, packed: Packed, key: SigningKey, out: string): number {
   const { run, verdict, environment } = packed;
-  const entries = filesOf(realpathSync(directory)).map((name): Entry => [name, readFileSync(path.join(directory, name))]);
+  const entries = filesOf(realpathSync(directory)).map((name): Entry => [
+    name,
+    readFileSync(path.join(directory, name)),
+  ]);
   const manifest = renderManifest({
     run,
     verdict,
@@ -67,12 +70,14 @@ export function tarOf(
 
 /** The regular files of a run or a gate, by name. Links, and names that a pack may not contain, are left out. */
 function filesOf(directory: string): readonly string[] {
-  return readdirSync(directory, { withFileTypes: true, recursive: true })
-    // The listing follows links, such as `latest` in the directory of a gate.
-    .filter((entry) => entry.isFile() && realpathSync(entry.parentPath) === entry.parentPath)
-    .map(({ parentPath, name }) =>
-      path.relative(directory, path.join(parentPath, name)).replaceAll(path.sep, '/'),
-    )
-    .filter(isPackable)
-    .toSorted();
+  return (
+    readdirSync(directory, { withFileTypes: true, recursive: true })
+      // The listing follows links, such as `latest` in the directory of a gate.
+      .filter((entry) => entry.isFile() && realpathSync(entry.parentPath) === entry.parentPath)
+      .map(({ parentPath, name }) =>
+        path.relative(directory, path.join(parentPath, name)).replaceAll(path.sep, '/'),
+      )
+      .filter(isPackable)
+      .toSorted()
+  );
 }

@@ -69,7 +69,6 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'both lungs cut': 'dois pulmões cortados',
   'packet loss': 'perda de pacotes',
   latency: 'latência',
-  'limited bandwidth': 'banda limitada',
   'no name resolution': 'sem resolução de nomes',
   killed: 'derrubado',
   stopped: 'parado',

@@ -1,8 +1,6 @@
 /** Builds the timeline of a run from its history, line by line and in bounded memory. */
-import { FAULT_LABELS } from '../faults/labels.ts';
+import type { FaultSpec } from '../core/fault-spec.ts';
 import { FACT_PREFIX } from '../lattice/keys.ts';
-import type { FaultSpec } from '../faults/registry.ts';
-import { lungsOf } from '../faults/schema.ts';
 import type { Operation } from '../workloads/adapter/adapter-lines.ts';
 import type { Change, Lane, LaneMode, Mark, Timeline, Write } from './timeline.ts';
 import type { Op, OpOf } from '../core/history/op.ts';
@@ -96,16 +94,11 @@ export class TimelineOf {
     if (f === 'read') change(lane?.reads, endedAt, value);
   }
 
-  #fault({ time: at, value: { id, phase, spec, nodes } }: OpOf<typeof FAULT>): void {
-    if (phase === 'begun')
-      this.#bands.push({ id, from: at, to: null, label: labelOf(spec), nodes: struck(spec, nodes) });
+  #fault({ time: at, value: { id, phase, spec, nodes, label } }: OpOf<typeof FAULT>): void {
+    if (phase === 'begun') this.#bands.push({ id, from: at, to: null, label, nodes: affected(spec, nodes) });
     const open = this.#bands.findLast((band) => band.id === id);
     if (phase === 'lifted' && open !== undefined) open.to = at;
   }
-}
-
-function labelOf(spec: FaultSpec): string {
-  return FAULT_LABELS[spec.kind === 'partition' ? `${lungsOf(spec)}-cut` : spec.kind] ?? spec.kind;
 }
 
 function forced(mode: string | null): string {
@@ -113,8 +106,8 @@ function forced(mode: string | null): string {
 }
 
 /** The nodes that a partition separates from the most others; with two equal halves, all nodes. */
-function struck(spec: FaultSpec, nodes: readonly string[]): readonly string[] {
-  if (spec.kind !== 'partition') return nodes;
+function affected(spec: FaultSpec, nodes: readonly string[]): readonly string[] {
+  if (spec.grudges === undefined) return nodes;
   const counts = Object.entries(spec.grudges).map(([node, others]) => ({ node, count: others.length }));
   const most = Math.max(0, ...counts.map(({ count }) => count));
   return counts.filter(({ count }) => count === most && count > 0).map(({ node }) => node);

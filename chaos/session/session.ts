@@ -5,8 +5,9 @@ import path from 'node:path';
 import { claimOf, describe } from '../api/protocol.ts';
 import type { Commands, Request } from '../api/protocol.ts';
 import type { Mode, Outcome, Step } from '../api/types.ts';
-import { ContainerNode } from '../backends/docker/node.ts';
-import { FaultSpec, namedBy } from '../faults/registry.ts';
+import type { ClusterNode } from '../core/cluster.ts';
+import { parseSpec } from '../core/fault-kind.ts';
+import { namedBy } from '../core/fault-spec.ts';
 import { poll } from '../core/util/poll.ts';
 import type { Clients } from '../core/workload.ts';
 import type { Lab } from '../core/lab.ts';
@@ -18,7 +19,6 @@ import type { Run } from '../core/run/results.ts';
 import { FILES } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { TargetNode } from '../compose/node.ts';
 import { subjectOf } from './subject.ts';
 
 interface Started {
@@ -63,7 +63,7 @@ export class Session implements Commands {
     const { id, spec } = fault.step;
     this.#faults.set(id, fault);
     if (fault.begunAt === null) await this.heal(id);
-    return { id, nodes: (spec.kind === 'partition' && spec.isolated) || namedBy(spec) };
+    return { id, nodes: spec.isolated ?? namedBy(spec) };
   }
 
   async heal(id: number): Promise<void> {
@@ -97,19 +97,13 @@ export class Session implements Commands {
   }
 
   async endpoint(name: string, role: string | null): ReturnType<Commands['endpoint']> {
-    const node = this.#nodeOf(name);
-    if (role === null && 'url' in node) {
-      const { hostname: host, port } = new URL(String(node.url));
-      return { host, port: Number(port) };
-    }
-    const container = this.#containerOf(name);
-    const wanted = role ?? (container instanceof TargetNode ? container.clientRole : '');
-    if (!Object.hasOwn(container.ports, wanted)) throw new RangeError(`${name} has no port ${wanted}`);
-    return container.endpoint(wanted);
+    return this.#nodeOf(name).endpoint(role ?? undefined);
   }
 
-  exec(node: string, command: readonly string[]): ReturnType<Commands['exec']> {
-    return this.#containerOf(node).execute(command);
+  exec(name: string, command: readonly string[]): ReturnType<Commands['exec']> {
+    const node = this.#nodeOf(name);
+    if (node.exec === undefined) throw new TypeError(`${name} is no container`);
+    return node.exec(command);
   }
 
   logs(node: string): Promise<string> {
@@ -161,7 +155,7 @@ export class Session implements Commands {
             round: id + 1,
             at: 2_000,
             holdMs: 5_000,
-            spec: FaultSpec.parse(step),
+            spec: parseSpec(target.faults, step),
           }))
         : scheduleOf({ ...fixed, scenario: parse(steps) }).steps;
     const base = parse([{ kill: 'one' }]);
@@ -207,16 +201,10 @@ export class Session implements Commands {
     return this.#started;
   }
 
-  #nodeOf(name: string): Lab['cluster']['nodes'][number] {
+  #nodeOf(name: string): ClusterNode {
     const node = this.#parts.lab.cluster.nodes.find((one) => one.name === name);
     if (node === undefined) throw new RangeError(`there is no node ${name}`);
     return node;
-  }
-
-  #containerOf(name: string): ContainerNode {
-    const node = this.#nodeOf(name);
-    if (node instanceof ContainerNode) return node;
-    throw new TypeError(`${name} is no container`);
   }
 }
 

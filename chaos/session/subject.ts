@@ -3,7 +3,6 @@ import path from 'node:path';
 import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
 import { LATTICE_SERVICE } from '../lattice/cluster/ports.ts';
-import { NODES_MAX } from '../faults/schema.ts';
 import { IS_PACKAGED } from '../core/util/program.ts';
 import { lattice } from '../lattice/target.ts';
 import type { RunOptions } from '../core/run/run.ts';
@@ -12,6 +11,7 @@ import { draftTarget } from '../compose/scaffold.ts';
 import { findSources, overrideOf } from '../compose/sources.ts';
 import { readDescription } from '../compose/target.ts';
 import type { Description } from '../compose/target.ts';
+import { NODES_MAX } from '../core/fault-spec.ts';
 
 type Options = Pick<RunOptions, 'signal' | 'progress'>;
 

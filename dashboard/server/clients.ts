@@ -1,14 +1,14 @@
 /** One HTTP client per node of a cluster, for everything in the demo that talks to it. */
 import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { answerTimeoutMs } from './pace.ts';
 
 export class Clients {
   readonly #clients: ReadonlyMap<string, LatticeClient>;
 
   /** @param timeoutMs how long a request waits for its answer */
-  constructor(cluster: Cluster, timeoutMs = answerTimeoutMs(cluster.nodes.length)) {
+  constructor(cluster: RealCluster, timeoutMs = answerTimeoutMs(cluster.nodes.length)) {
     this.#clients = new Map(
       cluster.nodes.map((node) => [
         node.name,
@@ -17,7 +17,7 @@ export class Clients {
     );
   }
 
-  to(node: ClusterNode): LatticeClient {
+  to(node: LatticeNode): LatticeClient {
     const client = this.#clients.get(node.name);
     if (client === undefined) throw new RangeError(`${node.name} is not in this cluster`);
     return client;

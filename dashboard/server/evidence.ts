@@ -8,7 +8,7 @@ import path from 'node:path';
 import type { RoomEvent, RoomView } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
 import type { Op } from '../../chaos/core/history/op.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { Clients } from './clients.ts';
 import { auditLedger } from './audit.ts';
@@ -19,7 +19,7 @@ import type { Payers } from './payers.ts';
 const AUDIT_BUDGET_MS = { underFaults: 0, healed: 30_000 } as const;
 
 export interface EvidenceSources {
-  readonly cluster: Cluster;
+  readonly cluster: RealCluster;
   readonly clients: Clients;
   readonly ledger: Ledger;
   readonly payers: Payers;

@@ -5,16 +5,17 @@
 import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import type { CutLung, FaultRequest, FaultView, RoomEvent } from '../room/model.ts';
 import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
+import { coversPort } from '../../chaos/core/fault-spec.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { isCut, split } from '../../chaos/core/grudges.ts';
 import type { Evidence } from '../../chaos/core/fault.ts';
-import type { FaultSpec } from '../../chaos/faults/registry.ts';
-import { coversPort, onLungs } from '../../chaos/faults/schema.ts';
 import type { History } from '../../chaos/core/history/history.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
 import type { ActiveFault } from '../../chaos/core/nemesis/nemesis.ts';
 import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
 import { Serial } from '../../chaos/core/util/serial.ts';
+import { onLungs } from '../../chaos/lattice/cluster/lungs.ts';
 import { RoomRefusal } from './server.ts';
 
 /** The last evidence of a fault, kept for the session. */
@@ -38,14 +39,14 @@ const FAULTS_KEPT = 1000;
 export class Faults {
   /** by the fault's id */
   readonly evidence = new Map<number, FaultEvidence>();
-  readonly #cluster: Cluster;
+  readonly #cluster: RealCluster;
   readonly #nemesis: Nemesis;
   readonly #listeners: FaultListeners;
   readonly #active = new Map<number, ShownFault>();
   readonly #serial = new Serial();
   #lastId = 0;
 
-  constructor(cluster: Cluster, history: History, listeners: FaultListeners) {
+  constructor(cluster: RealCluster, history: History, listeners: FaultListeners) {
     this.#cluster = cluster;
     this.#nemesis = new Nemesis(standaloneLab(cluster, history), [], NEMESIS_OPTIONS);
     this.#listeners = listeners;
@@ -106,7 +107,7 @@ export class Faults {
     const cuts = specs.filter((spec) => spec.kind === 'partition');
     const isLinked = (a: string, b: string): boolean =>
       ['p2p', 'http'].some((lung) =>
-        cuts.every((cut) => !coversPort(cut, lung) || !isCut(cut.grudges, a, b)),
+        cuts.every((cut) => !coversPort(cut, lung) || !isCut(cut.grudges ?? {}, a, b)),
       );
     const reached = new Set([from]);
     for (const near of reached) {
@@ -199,7 +200,7 @@ export class Faults {
   }
 }
 
-function specOf(request: FaultRequest, cluster: Cluster): FaultSpec {
+function specOf(request: FaultRequest, cluster: RealCluster): FaultSpec {
   const names = cluster.nodes.map(({ name }) => name);
   switch (request.kind) {
     case 'cut': {

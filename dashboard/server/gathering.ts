@@ -2,7 +2,7 @@
  * Waits until the nodes of a large new cluster are linked. Joining takes minutes on two cores, and the control room's
  * own load would prolong that indefinitely.
  */
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
 import { Clients } from './clients.ts';
 import { until } from './patience.ts';
@@ -13,7 +13,7 @@ const BUDGET_PER_NODE_MS = 30_000;
 
 /** Returns when all nodes are linked, or the budget is used up. @param progress gets the number of linked nodes */
 export async function gather(
-  cluster: Cluster,
+  cluster: RealCluster,
   progress: (linked: number) => void,
   signal: AbortSignal,
 ): Promise<void> {

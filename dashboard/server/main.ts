@@ -10,8 +10,8 @@ import { figuresOf } from '../page/format.ts';
 import { buildPage } from '../build.ts';
 import type { PageFiles } from '../build.ts';
 import { NodeStartError } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
-import { breakable, openCluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
+import { withFaults, openCluster } from '../../chaos/lattice/cluster/open.ts';
 import { endProcess } from '../../chaos/core/util/end-process.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
@@ -47,7 +47,7 @@ type Run = Extract<DemoArgs, { kind: 'run' }>;
 async function run(args: Run, words: DemoWords): Promise<number> {
   const interrupt = listenForInterrupts();
   const startedAt = performance.now();
-  let cluster: Cluster | null = null;
+  let cluster: RealCluster | null = null;
   let exitCode = EXIT_BROKEN;
   try {
     print(args.cluster === 'compose' ? words.adopting : words.starting[args.cluster](args.nodes));
@@ -71,7 +71,7 @@ async function run(args: Run, words: DemoWords): Promise<number> {
   return leftovers === 0 ? exitCode : Math.max(exitCode, EXIT_BROKEN);
 }
 
-async function start(args: Run, progress: (line: string) => void, signal: AbortSignal): Promise<Cluster> {
+async function start(args: Run, progress: (line: string) => void, signal: AbortSignal): Promise<RealCluster> {
   const runId = `demo-${randomBytes(4).toString('hex')}`;
   switch (args.cluster) {
     case 'processes':
@@ -84,13 +84,18 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
       const { adoptComposeCluster } = await import('../../chaos/lattice/cluster/containers/adopted.ts');
       const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
       const site = await adoptComposeCluster({ project: project === '' ? null : project, runId });
-      return breakable(site);
+      return withFaults(site);
     }
   }
 }
 
 /** @param page null: plays the tour. @returns the exit code; a page gives no verdict, so closing it is a success */
-function useRoom(cluster: Cluster, page: PageFiles | null, args: Run, signal: AbortSignal): Promise<number> {
+function useRoom(
+  cluster: RealCluster,
+  page: PageFiles | null,
+  args: Run,
+  signal: AbortSignal,
+): Promise<number> {
   const { zones, port, allowedHosts, language } = args;
   const setup = { cluster, zones, words: DEMO_WORDS[language], print };
   return withLedger(setup, signal, async (modules) => {
@@ -112,7 +117,7 @@ function reasonOf(error: unknown): string {
 }
 
 /** @returns how many things could not be removed */
-async function close(cluster: Cluster | null, words: DemoWords): Promise<number> {
+async function close(cluster: RealCluster | null, words: DemoWords): Promise<number> {
   if (cluster === null) return 0;
   print(words.stopping);
   const { leftovers } = await cluster.close();

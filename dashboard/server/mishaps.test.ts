@@ -1,10 +1,10 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import type { RoomEvent, TourStepName } from '../room/model.ts';
 import { emptyRoom, faultsInForce } from '../room/reduce.ts';
 import { FAULT } from '../../chaos/core/history/events.ts';
 import { History } from '../../chaos/core/history/history.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
-import type { FaultSpec } from '../../chaos/faults/registry.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { Faults } from './faults.ts';
 import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
@@ -143,7 +143,7 @@ function standIns() {
   const fault = (spec: FaultSpec) => {
     const set = (state: string): void => {
       if (spec.kind !== 'kill' && spec.kind !== 'freeze') return;
-      for (const node of nodes) if (spec.nodes.includes(node.name)) node.state = state;
+      for (const node of nodes) if (spec.nodes?.includes(node.name)) node.state = state;
     };
     const evidence = async () => ({ ok: true, checks: [], dropped: 0 });
     const inject = async () => {
@@ -158,7 +158,7 @@ function standIns() {
     };
     return { inject, evidence, lift, heal: () => lift().then(evidence) };
   };
-  const cluster = { backend: 'processes', nodes, supports: () => null, fault } as unknown as Cluster;
+  const cluster = { backend: 'processes', nodes, supports: () => null, fault } as unknown as RealCluster;
   const history = new History(null);
   const phases: string[] = [];
   history.listen((op) => FAULT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
@@ -167,7 +167,7 @@ function standIns() {
 
 /** A tour that never waits. Every recovery is over at once, and every audit finds nothing wrong. */
 function tourOn(
-  cluster: Cluster,
+  cluster: RealCluster,
   whenAnnounced: Partial<Record<TourStepName, () => unknown>>,
   transfersPerLook = 1,
 ) {

@@ -1,7 +1,7 @@
 /** Starts the ledger and the control room on a running cluster, and keeps them open until the signal. */
 import { randomBytes } from 'node:crypto';
 import type { PageFiles } from '../build.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Death } from '../../chaos/core/cluster.ts';
 import { LAB } from '../../chaos/core/history/events.ts';
 import { History } from '../../chaos/core/history/history.ts';
@@ -17,7 +17,7 @@ import type { RoomModules } from './room.ts';
 import { listenOn, roomApp } from './server.ts';
 
 export interface RoomSetup {
-  readonly cluster: Cluster;
+  readonly cluster: RealCluster;
   /** the zone of each node; empty: no zones */
   readonly zones: readonly string[];
   readonly words: DemoWords;

@@ -3,9 +3,9 @@
  * One write is made on each side of the fault. A partition ends only when it is healed, so its recovery takes at least
  * that long.
  */
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import type { FaultRequest, FaultView, Recovery, RoomEvent } from '../room/model.ts';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Clients } from './clients.ts';
 import { pauseBetween } from './pace.ts';
 import { pause } from './patience.ts';
@@ -21,13 +21,13 @@ interface Running {
 }
 
 export class Recoveries {
-  readonly #cluster: Cluster;
+  readonly #cluster: RealCluster;
   readonly #clients: Clients;
   readonly #apply: (event: RoomEvent) => void;
   readonly #running = new Map<number, Running>();
   #lastId = 0;
 
-  constructor(cluster: Cluster, clients: Clients, apply: (event: RoomEvent) => void) {
+  constructor(cluster: RealCluster, clients: Clients, apply: (event: RoomEvent) => void) {
     this.#cluster = cluster;
     this.#clients = clients;
     this.#apply = apply;
@@ -83,7 +83,7 @@ export class Recoveries {
   }
 
   /** Writes once on each side that has a running node. Tries again with another key until a write is acknowledged. */
-  async #write(running: Running, up: readonly ClusterNode[]): Promise<void> {
+  async #write(running: Running, up: readonly LatticeNode[]): Promise<void> {
     const sides = [
       ['affected', up.find(({ name }) => running.affected.includes(name))],
       ['unaffected', up.find(({ name }) => !running.affected.includes(name))],

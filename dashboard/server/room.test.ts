@@ -3,7 +3,7 @@ import type { RoomEvent } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
 import { History } from '../../chaos/core/history/history.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { openCluster } from '../../chaos/lattice/cluster/open.ts';
 import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { Audit } from './audit.ts';
@@ -16,7 +16,7 @@ import { RoomRefusal } from './server.ts';
 const BUDGET_MS = 60_000;
 
 describe('the control room on real nodes', () => {
-  let cluster: Cluster;
+  let cluster: RealCluster;
   let ledger: Ledger;
   let room: Room;
   let running: Promise<void>;

@@ -6,12 +6,12 @@ import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import type { History } from '../../chaos/core/history/history.ts';
 import type { Op } from '../../chaos/core/history/op.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import type { Command } from '../room/commands.ts';
 import type { ConflictView, Layout, RoomEvent, RoomView } from '../room/model.ts';
 import { emptyRoom, reduceRoom } from '../room/reduce.ts';
 import type { StatusSnapshot } from '../view.ts';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import type { EntryResponse } from '../../node/http/schemas.ts';
 import type { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import { Clients } from './clients.ts';
@@ -40,7 +40,7 @@ const SPREADING = { budgetMs: COMMAND_BUDGET_MS, everyMs: 50 } as const;
 const FACTS_KEPT = 20_000;
 
 export interface RoomModules {
-  readonly cluster: Cluster;
+  readonly cluster: RealCluster;
   readonly ledger: Ledger;
   readonly layout: Layout;
   /** gets each phase of each fault */
@@ -52,7 +52,7 @@ export interface RoomOptions {
 }
 
 export class Room {
-  readonly #cluster: Cluster;
+  readonly #cluster: RealCluster;
   readonly #clients: Clients;
   readonly #patientClients: Clients;
   readonly #ledger: Ledger;
@@ -217,7 +217,7 @@ export class Room {
   }
 
   /** @returns null while each writer knows only its own write */
-  async #raceOf(key: string, writers: readonly ClusterNode[]): Promise<'conflict' | 'replaced' | null> {
+  async #raceOf(key: string, writers: readonly LatticeNode[]): Promise<'conflict' | 'replaced' | null> {
     const [one, other] = await Promise.all(writers.map((node) => this.#entryOn(node, key)));
     if (one?.conflict === true || other?.conflict === true) return 'conflict';
     return one?.version !== undefined && one.version === other?.version ? 'replaced' : null;
@@ -278,7 +278,7 @@ export class Room {
   }
 
   /** @returns null if the node lacks the key or does not answer */
-  #entryOn(node: ClusterNode, key: string): Promise<EntryResponse | null> {
+  #entryOn(node: LatticeNode, key: string): Promise<EntryResponse | null> {
     return this.#clients
       .to(node)
       .get(key)
@@ -328,7 +328,7 @@ export class Room {
     this.apply({ type: 'fact', at: Date.now(), fact: { type: 'error', detail } });
   }
 
-  #running(): readonly ClusterNode[] {
+  #running(): readonly LatticeNode[] {
     return this.#cluster.nodes.filter(({ state }) => state === 'running');
   }
 }

@@ -1,7 +1,7 @@
 /** The room's commands on a slow machine. The nodes are stand-ins, and the time is virtual. */
 import type { ConflictView } from '../room/model.ts';
 import { History } from '../../chaos/core/history/history.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
 import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { Clients } from './clients.ts';
@@ -15,7 +15,7 @@ const LAG_MS: Readonly<Record<string, number>> = { node1: 9000, node2: 7000, nod
 const cluster = {
   backend: 'processes',
   nodes: NAMES.map((name) => ({ name, state: 'running', url: 'http://127.0.0.1:1' })),
-} as unknown as Cluster;
+} as unknown as RealCluster;
 const modules = { cluster, layout: layoutOf(NAMES, []), history: new History(null) } as RoomModules;
 
 interface Written {

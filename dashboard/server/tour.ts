@@ -16,7 +16,7 @@ import type {
   TourView,
 } from '../room/model.ts';
 import { groupsOf } from '../room/groups.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { pause, until } from './patience.ts';
 import type { Audit } from './audit.ts';
 import type { Faults } from './faults.ts';
@@ -24,7 +24,7 @@ import type { Payers } from './payers.ts';
 import type { Recoveries } from './recovery.ts';
 
 export interface TourModules {
-  readonly cluster: Cluster;
+  readonly cluster: RealCluster;
   readonly layout: Layout;
   readonly payers: Payers;
   readonly audit: (budgetMs: number) => Promise<Audit>;

@@ -7,7 +7,7 @@ import type { StatusSnapshot } from '../view.ts';
 import type { LatticeEvent, LinkState, LungName, SyncMode } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { History } from '../../chaos/core/history/history.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { Clients } from './clients.ts';
 import { layoutOf } from './layout.ts';
@@ -100,7 +100,7 @@ async function watchedNode() {
   const server = createServer((_request, response) => waiting.push(response)).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const cluster = { backend: 'processes', nodes: [{ name: 'node1', url }] } as unknown as Cluster;
+  const cluster = { backend: 'processes', nodes: [{ name: 'node1', url }] } as unknown as RealCluster;
   const asked: PromiseWithResolvers<StatusSnapshot>[] = [];
   const status = (): Promise<StatusSnapshot> => {
     const request = Promise.withResolvers<StatusSnapshot>();

@@ -5,12 +5,12 @@
  * Answers and events come over different connections, so an answer can be older than the events that arrived before it.
  * Such an answer must not undo them.
  */
+import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import { parseDatedEvent, parseSnapshot } from '../wire.ts';
 import { readSse } from '../sse.ts';
 import type { ViewEvent } from '../view.ts';
 import type { LatticeEvent } from '../../node/protocol/events.ts';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { Cluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Clients } from './clients.ts';
 import { pauseBetween } from './pace.ts';
 import { pause } from './patience.ts';
@@ -20,7 +20,7 @@ const LOOK_EVERY_MS = 200;
 const LISTEN_AGAIN_MS = 250;
 
 export interface WatchModules {
-  readonly cluster: Cluster;
+  readonly cluster: RealCluster;
   readonly clients: Clients;
   readonly apply: (event: ViewEvent) => void;
 }
@@ -40,14 +40,14 @@ interface Meanwhile {
 }
 
 class NodeWatch {
-  readonly #node: ClusterNode;
+  readonly #node: LatticeNode;
   readonly #modules: WatchModules;
   /** `unsure`: an event has arrived from a node that was down, so the next request must report its outcome */
   #reach: 'up' | 'down' | 'unsure' = 'up';
   /** null: no request is running */
   #meanwhile: Meanwhile | null = null;
 
-  constructor(node: ClusterNode, modules: WatchModules) {
+  constructor(node: LatticeNode, modules: WatchModules) {
     this.#node = node;
     this.#modules = modules;
   }

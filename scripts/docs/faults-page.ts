@@ -1,23 +1,41 @@
 /** docs/reference/faults.md: the lab's faults, verbs, scenarios and checkers, from the tables that the lab runs on. */
 import { z } from 'zod';
-import { KINDS } from '../../chaos/faults/registry.ts';
+import type { FaultKind } from '../../chaos/core/fault-kind.ts';
 import { DIALECT } from '../../chaos/lattice/dialect.ts';
 import { GATE, SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
 import { claimsOf } from '../../chaos/core/scenario/file.ts';
 import { verbsOf } from '../../chaos/core/scenario/verbs.ts';
+import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
+import { LATTICE_FAULTS } from '../../chaos/lattice/faults/index.ts';
 import { code, page, table } from './markdown.ts';
 import { typeOf } from './schema-rows.ts';
 import type { Schema } from './schema-rows.ts';
 
+const FAULT_HEAD = ['fault', 'needs', 'what it does', 'proof that it took effect'];
+const CAPABILITIES = [
+  ['`cut`', 'nftables', 'nftables', 'proxies; a reset affects both ends', 'yes'],
+  ['`loss`, `dns`', 'nftables', 'nftables', 'no', 'no'],
+  ['`delay`', 'proxies for new connections; existing ones are reset', 'the same', 'no', 'without jitter'],
+  ['`crash`', 'yes', 'yes', 'no', 'no'],
+  ['`disk`', 'ext4 on a loop device', 'the same', 'no', 'only `power-loss`'],
+  ['`changeState`', 'yes', 'yes', 'yes', 'yes'],
+  ['`onState`', 'yes', 'yes', 'yes', 'no'],
+  ['`clock`', 'no', 'libfaketime', 'no', 'without drift'],
+  ['`hog`, `startElsewhere`', 'no', 'yes', 'yes', 'no'],
+];
+
 export function faultsPage(): string {
+  const own = LATTICE_FAULTS.filter(({ name }) => !BUILT_IN_FAULTS.some((kind) => kind.name === name));
   return page('Faults, scenarios and checkers', [
     '## Faults',
-    'Your own [target](targets.md) takes the faults marked "any project". The others need nodes of the lattice.',
-    table(
-      ['fault', 'any project', 'containers', 'processes', 'simulated', 'proof that it took effect'],
-      faultRows(),
-    ),
+    'A fault is unsupported on a cluster that lacks the capability that it needs. Every node takes signals.',
+    table(FAULT_HEAD, BUILT_IN_FAULTS.map(faultRow)),
+    'The lattice adds these, on real nodes:',
+    table(FAULT_HEAD, own.map(faultRow)),
+    '## Capabilities',
+    '"Any project" is your own [target](targets.md). The other columns are the three backends of the lattice.',
+    table(['capability', 'any project', 'containers', 'processes', 'simulated'], CAPABILITIES),
     '## Verbs',
     'A step of a [scenario file](scenarios.md) has one of these verbs.',
     table(['verb', 'nodes', 'fields'], verbRows()),
@@ -30,16 +48,8 @@ export function faultsPage(): string {
   ]);
 }
 
-function faultRows(): readonly string[][] {
-  return Array.from(KINDS, ([name, { backends, proof }]) => [
-    code(name),
-    typeof backends.containers !== 'string' && 'anyProject' in backends.containers ? 'yes' : 'no',
-    ...[backends.containers, backends.processes].map((way) =>
-      typeof way === 'string' ? `No: ${way}.` : way.by,
-    ),
-    backends.simulated === null ? 'no' : 'yes',
-    proof,
-  ]);
+function faultRow({ name, needs, docs }: FaultKind): string[] {
+  return [code(name), needs === undefined ? '' : code(needs), docs?.does ?? '', docs?.proof ?? ''];
 }
 
 function verbRows(): readonly string[][] {

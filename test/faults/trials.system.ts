@@ -5,38 +5,32 @@
 import { Lab, lattice } from 'aethel-chaos';
 import { connectEngine, removeRun } from '../../chaos/backends/docker/engine.ts';
 import { ensureFaultsImage } from '../../chaos/backends/docker/image.ts';
-import { FULLY_EQUIPPED } from '../../chaos/lattice/cluster/cluster.ts';
-import { whyNot } from '../../chaos/lattice/cluster/open.ts';
-import { diagnoseContainers, diagnoseProcesses } from '../../chaos/backends/docker/diagnosis.ts';
-import { trialsFor } from '../../chaos/faults/registry.ts';
-import type { FaultSpec } from '../../chaos/faults/registry.ts';
+import { diagnoseContainers } from '../../chaos/backends/docker/diagnosis.ts';
+import { examplesOf } from '../../chaos/core/fault-kind.ts';
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
+import { LATTICE_FAULTS } from '../../chaos/lattice/faults/index.ts';
 import { docker } from '../secondday/docker.ts';
 import { useNextImage } from './next-image.ts';
 
-const TRIALS = trialsFor(['node1', 'node2', 'node3']);
+const EXAMPLES = examplesOf(LATTICE_FAULTS, { nodes: ['node1', 'node2', 'node3'], ports: ['p2p', 'http'] });
+const NEEDS_CONTAINERS = /^(loss|latency|dns|crash|clock|disk-full|power-loss|upgrade|freeze: control group)/;
 
 const [engine, runId] = [await connectEngine(), `doctor-${process.pid}`];
 await ensureFaultsImage(engine, console.log, undefined);
-const diagnoses = {
-  processes: diagnoseProcesses(),
-  containers: await diagnoseContainers(engine, runId),
-};
+const whyNotHere = await diagnoseContainers(engine, runId);
 await removeRun(engine, runId, null);
 
 describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
-  const reasonOf = (spec: FaultSpec): string | null => {
-    const never = whyNot(spec, backend, { ...FULLY_EQUIPPED, hasImage: () => true });
-    return never === null
-      ? (diagnoses[backend].find(({ kind }) => kind === spec.kind)?.reason ?? null)
-      : never;
-  };
+  const examples = EXAMPLES.filter(({ name }) => backend === 'containers' || !NEEDS_CONTAINERS.test(name));
+  const reasonOf = ({ kind }: FaultSpec): string | null =>
+    backend === 'containers' ? whyNotHere(LATTICE_FAULTS.find(({ name }) => name === kind) ?? {}) : null;
   const builder = Lab.compose('docker-compose.yml')
     .use(lattice)
     .scale('node', 3)
     .on(backend)
-    .prepareFor(...TRIALS.map(({ spec }) => spec).filter((spec) => reasonOf(spec) === null));
-  /** The trials share a lab, in their order: `restore` needs `backup`. After a failure, the next gets a new one. */
+    .prepareFor(...examples.map(({ spec }) => spec).filter((spec) => reasonOf(spec) === null));
+  /** The examples share a lab, in their order: `restore` needs `backup`. After a failure, the next gets a new one. */
   let shared: Lab | undefined;
   const withLab = (use: (lab: Lab) => Promise<void>) => async (): Promise<void> => {
     const lab = shared ?? (await builder.start());
@@ -48,7 +42,7 @@ describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
   afterAll(async () => shared?.close());
   if (backend === 'containers') useNextImage();
 
-  for (const { name, spec } of TRIALS) {
+  for (const { name, spec } of examples) {
     const reason = reasonOf(spec);
     (reason === null ? it : it.skip)(
       `${name} ${reason === null ? 'takes effect and heals' : `is unsupported: ${reason}`}`,

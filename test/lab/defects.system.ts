@@ -4,7 +4,6 @@
  */
 import type { Fault } from '../../chaos/core/fault.ts';
 import type { Adapter } from '../../chaos/workloads/adapter/adapter-types.ts';
-import type { FaultSpec } from '../../chaos/faults/registry.ts';
 import type { Target } from '../../chaos/core/target.ts';
 import { propertiesOf } from '../../chaos/core/scenario/file.ts';
 import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
@@ -14,6 +13,8 @@ import { isolate } from '../../chaos/core/grudges.ts';
 import { targetOf } from '../../chaos/compose/open.ts';
 import { playOnce } from './play-once.ts';
 import { readDescription } from '../../chaos/compose/target.ts';
+import type { FaultKind } from '../../chaos/core/fault-kind.ts';
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { failedIn } from '../../chaos/core/run/shrink.ts';
 import type { Run } from '../../chaos/core/run/results.ts';
 
@@ -103,13 +104,11 @@ function lying(honest: Adapter): Adapter {
 /** Its faults say that they are injected, and do nothing. */
 function withMissingFaults(target: Target): Target {
   const inject: Fault['inject'] = async () => ({ beganAt: Date.now(), completeAt: Date.now() });
-  const open: Target['open'] = async (options) => {
-    const opened = await target.open(options);
-    const make = opened.cluster.fault.bind(opened.cluster);
-    opened.cluster.fault = (spec) => ({ ...make(spec), inject });
-    return opened;
-  };
-  return { ...target, open };
+  const faults = target.faults.map((kind): FaultKind => ({
+    ...kind,
+    make: (spec, cluster) => ({ ...kind.make(spec, cluster), inject }),
+  }));
+  return { ...target, faults };
 }
 
 function isUnproven({ results, proofs }: Run): boolean {

@@ -1,7 +1,7 @@
 /** The ledger's processes on real nodes: their API, their commands, and what they do when a node fails. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { openCluster, type Cluster } from '../../chaos/lattice/cluster/open.ts';
+import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { Ledger, TWO_SITES, type LedgerProcess } from '../../chaos/lattice/ledger/sites.ts';
 import { LatticeClient, type Json } from '../../client/index.ts';
@@ -11,7 +11,7 @@ import { Keys } from '../../ledger/keys.ts';
 const WAIT_MS = 30_000;
 const transfer = (id: string, amount: number) => ({ id, from: 'ana', to: 'bia', amount });
 
-let cluster: Cluster;
+let cluster: RealCluster;
 let ledger: Ledger;
 let north: LedgerProcess;
 let south: LedgerProcess;

@@ -1,12 +1,13 @@
 /** Signed notes of a real node: what they say is true, and an honest node never contradicts itself. */
-import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import type { ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { LogResponse, StateResponse } from '../../node/http/schemas.ts';
 import { doContradict, claimOfNote } from '../../node/protocol/state/log/contradiction.ts';
 import { readStateNote, type StateNote } from '../../node/protocol/state/proof/state-note.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 
-let cluster: ProcessSite;
+let cluster: ProcessCluster;
 
 beforeAll(async () => {
   cluster = await startProcessCluster({ nodes: 1, runId: `notes-${process.pid}` });

@@ -1,11 +1,12 @@
 /** `w=`: how many members have a write on disk before it is answered, on real processes. */
-import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import type { ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
 
 describe('a write that waits for members', () => {
-  let cluster: ProcessSite;
+  let cluster: ProcessCluster;
 
   beforeAll(async () => {
     cluster = await startProcessCluster({ nodes: 3, runId: `acks-${process.pid}` });

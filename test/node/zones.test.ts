@@ -2,7 +2,8 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import type { ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { LatticeClient } from '../../client/index.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { keyUrl, talk } from '../support/talk.ts';
@@ -10,7 +11,7 @@ import { keyUrl, talk } from '../support/talk.ts';
 const MAIN = process.env['BUILT_NODE'] ?? '';
 const PATIENCE = { everyMs: 100, budgetMs: 60_000 };
 
-let cluster: ProcessSite;
+let cluster: ProcessCluster;
 beforeAll(async () => {
   const zones = ['lisbon', 'lisbon', 'porto'];
   cluster = await startProcessCluster({ nodes: 3, zones, main: MAIN, runId: `zones-${process.pid}` });

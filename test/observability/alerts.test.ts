@@ -8,11 +8,12 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { breakable, type Breakable } from '../../chaos/lattice/cluster/open.ts';
+import { withFaults } from '../../chaos/lattice/cluster/open.ts';
 import { isolate } from '../../chaos/core/grudges.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { startProcessCluster, type ProcessSite } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster, type ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
+import type { Injector } from '../../chaos/core/fault-kind.ts';
 import { newDirectory } from '../support/directory.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
@@ -27,14 +28,14 @@ const isHere = ['prometheus', 'prometheus-alertmanager'].every(
 
 (isHere ? describe : describe.skip)('Prometheus, Alertmanager and three nodes', () => {
   const watchers: ChildProcess[] = [];
-  let cluster: ProcessSite & Breakable;
+  let cluster: ProcessCluster & Injector;
   let prometheus = '';
   let alertmanager = '';
 
   beforeAll(async () => {
     // The dashboard also asks for zones.
     const env = { AETHEL_ZONE: 'here' };
-    cluster = breakable(await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}`, env }));
+    cluster = withFaults(await startProcessCluster({ nodes: 3, runId: `test-${randomUUID()}`, env }));
     const [port = 0, receiver = 0] = await freePorts(2);
     prometheus = `http://127.0.0.1:${port}`;
     alertmanager = `http://127.0.0.1:${receiver}`;
@@ -120,12 +121,12 @@ async function read(url: string): Promise<unknown> {
   return response?.ok === true ? response.json() : null;
 }
 
-async function write({ nodes }: ProcessSite): Promise<void> {
+async function write({ nodes }: ProcessCluster): Promise<void> {
   const { status } = await talk(keyUrl(nodes[0]?.url ?? '', 'a'), 'PUT', { value: 1 });
   expect([200, 201]).toContain(status);
 }
 
-function configure(dir: string, { nodes }: ProcessSite, receiver: number): void {
+function configure(dir: string, { nodes }: ProcessCluster, receiver: number): void {
   const alerts = readFileSync(`${FILES}/alerts.yml`, 'utf8').replaceAll(/for: \w+/g, 'for: 0s');
   writeFileSync(join(dir, 'alerts.yml'), alerts);
   writeFileSync(join(dir, 'alertmanager.yml'), readFileSync(`${FILES}/alertmanager.yml`));

@@ -1,11 +1,11 @@
 /** The slots and the restart policy of docker-compose.yml must not mislead the lab. */
 import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
-import type { LatticeNode } from '../../chaos/lattice/cluster/containers/node.ts';
 import { startContainerCluster } from '../../chaos/lattice/cluster/containers/cluster.ts';
-import type { ContainerSite } from '../../chaos/lattice/cluster/containers/cluster.ts';
-import type { ClusterOptions, Death } from '../../chaos/core/cluster.ts';
+import type { ContainerCluster } from '../../chaos/lattice/cluster/containers/cluster.ts';
+import type { Death } from '../../chaos/core/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { newRunId } from '../../chaos/core/run/run-directory.ts';
+import type { LatticeNode, LatticeOptions } from '../../chaos/lattice/cluster/cluster.ts';
 
 it('keeps each name with its identity, although all slots are free', async () => {
   // Without discovery a replica does not know its number, and would take the slot that was written last.
@@ -52,8 +52,8 @@ async function identityOf(node: LatticeNode): Promise<string> {
 }
 
 async function withCluster(
-  options: Omit<ClusterOptions, 'runId'>,
-  use: (cluster: ContainerSite) => Promise<void>,
+  options: Omit<LatticeOptions, 'runId'>,
+  use: (cluster: ContainerCluster) => Promise<void>,
 ): Promise<void> {
   const cluster = await startContainerCluster({ ...options, runId: newRunId() });
   try {

@@ -1,23 +1,24 @@
 /**
- * A compose project as a cluster; the lattice and the targets of files are both built on it. Testcontainers starts the
- * project. A side container per container shares its network namespace, for faults and probes. The engine's events
+ * A compose project as a cluster, which a target extends with what it knows about its nodes. Testcontainers starts
+ * the project. A side container per container shares its network namespace, for faults and probes. The engine's events
  * report starts and exits that the lab did not cause.
  */
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { DockerComposeEnvironment, Wait } from 'testcontainers';
 import type { ContainerRuntimeClient, WaitStrategy } from 'testcontainers';
-import type { CloseReport } from '../../core/cluster.ts';
+import type { Capability, CloseReport, Cluster, Network } from '../../core/cluster.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { BadFileError } from '../../core/util/files.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 import { Reaper } from '../reaper.ts';
-import type { Equipment } from '../../lattice/cluster/cluster.ts';
 import { compose, composeError, writeComposeFile } from './compose.ts';
 import { Disks } from './disks.ts';
 import { NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
 import { watchContainers } from './events.ts';
 import { NetworkRules } from './network-rules.ts';
+import type { NetworkHooks } from './network/network.ts';
+import { networkOf } from './network/network.ts';
 import { ContainerNode } from './node.ts';
 import { registerWithRyuk } from './ryuk.ts';
 
@@ -51,7 +52,7 @@ export interface UpOptions {
 const START_LIMIT_MS = 60_000;
 const SUPERVISE_EVERY_MS = 250;
 
-export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode> {
+export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode> implements Cluster {
   readonly backend = 'containers';
   readonly engine: ContainerRuntimeClient;
   readonly runId: string;
@@ -61,7 +62,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     this.#containers.filter((one) => one.networkOwner === one),
   );
   readonly disks: Disks;
-  abstract readonly equipment: Equipment;
+  abstract readonly portRoles: readonly string[];
   protected members: Node[] = [];
   /** The project's other containers. A cut must reach them too. */
   #unlisted: readonly ContainerNode[] = [];
@@ -92,6 +93,18 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     ];
   }
 
+  get network(): Network {
+    return networkOf(this.rules, this.networkHooks());
+  }
+
+  lacks(capability: Capability): string | null {
+    return capability === 'disk' ? this.disks.lack : null;
+  }
+
+  refuseOtherDiskUsers(names: readonly string[]): Promise<void> {
+    return this.disks.refuseOtherUsers(this.members.filter(({ name }) => names.includes(name)));
+  }
+
   /** Removes everything that has the run's labels, and checks that it is gone. Idempotent; never throws. */
   close(): Promise<CloseReport> {
     this.#closed ??= (async () => {
@@ -106,6 +119,10 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
   /** @param replicas in the order of their numbers. @returns those that are nodes */
   protected abstract nodesOf(replicas: readonly Replica[]): Node[];
+
+  protected networkHooks(): NetworkHooks {
+    return {};
+  }
 
   /** Starts the project. Call `close` also when this fails. @throws BadFileError, or the signal's reason */
   protected async up(options: UpOptions): Promise<void> {

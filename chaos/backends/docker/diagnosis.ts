@@ -1,62 +1,41 @@
-/**
- * Tells which faults this machine supports, in each backend of real nodes, by trying: it loads a rule of each sort in a
- * container, mounts a file system, looks for a library.
- */
+/** Finds out which capabilities containers have on this machine, by trying: it loads rules, and mounts a file system. */
 import type { ContainerRuntimeClient } from 'testcontainers';
+import type { Capability } from '../../core/cluster.ts';
+import type { FaultKind } from '../../core/fault-kind.ts';
+import { Disks } from './disks.ts';
 import { runOnce } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
-import { Disks } from './disks.ts';
+import type { Block } from './nft.ts';
 import { renderTable } from './nft.ts';
-import { FULLY_EQUIPPED } from '../../lattice/cluster/cluster.ts';
-import type { Equipment } from '../../lattice/cluster/cluster.ts';
-import { whyNot } from '../../lattice/cluster/open.ts';
-import { NEXT_IMAGE } from '../../lattice/faults/upgrade.ts';
-import { KINDS } from '../../faults/registry.ts';
-import type { FaultName, FaultSpec } from '../../faults/registry.ts';
 
-export interface FaultDiagnosis {
-  readonly kind: FaultName;
-  /** null: it is supported here; else why it is not */
-  readonly reason: string | null;
-}
+const PAIRS = [{ peer: '192.0.2.1', port: 9000 }];
+/** One rule of each sort that the capabilities load. */
+const RULES: readonly (readonly [Capability, Block])[] = [
+  ['cut', { kind: 'pairs', how: 'drop', pairs: PAIRS }],
+  ['cut', { kind: 'pairs', how: 'reset', pairs: PAIRS }],
+  ['loss', { kind: 'loss', pairs: PAIRS, percent: 20 }],
+  ['dns', { kind: 'dns' }],
+];
 
-export function diagnoseProcesses(): readonly FaultDiagnosis[] {
-  return byKind((spec) => whyNot(spec, 'processes', FULLY_EQUIPPED));
-}
-
-/** @param runId labels the containers that the diagnosis creates */
+/**
+ * @param runId labels the containers that the diagnosis creates
+ * @returns why a kind of fault is unsupported here; null: this machine has what it needs
+ */
 export async function diagnoseContainers(
   engine: ContainerRuntimeClient,
   runId: string,
-): Promise<readonly FaultDiagnosis[]> {
-  const tries = (script: string, capabilities: readonly string[] = []): Promise<string | null> =>
-    whyFails(engine, runId, script, capabilities);
-  const clocks = await tries('ls /usr/lib/*/faketime/libfaketimeMT.so.1');
+): Promise<(kind: Pick<FaultKind, 'needs'>) => string | null> {
   const disks = new Disks(engine, runId);
   await disks.create();
-  const equipment: Equipment = {
-    ...FULLY_EQUIPPED,
-    lacks: { clocks, disks: disks.lack },
-    hasImage: (name) => name === NEXT_IMAGE,
-  };
-  const refused = new Map<FaultName, string | null>();
-  for (const [kind, { backends }] of KINDS) {
-    const blocks = typeof backends.containers === 'string' ? [] : (backends.containers.tries ?? []);
-    for (const block of blocks) {
-      const script = `nft -f - <<'END'\n${renderTable('aethel_lab_doctor', block, 60)}END\n`;
-      refused.set(kind, refused.get(kind) ?? (await tries(script, ['NET_ADMIN'])));
-    }
+  const lacks = new Map<Capability | undefined, string | null>([
+    ['clock', await whyFails(engine, runId, 'ls /usr/lib/*/faketime/libfaketimeMT.so.1', [])],
+    ['disk', disks.lack],
+  ]);
+  for (const [capability, block] of RULES) {
+    const script = `nft -f - <<'END'\n${renderTable('aethel_lab_doctor', block, 60)}END\n`;
+    lacks.set(capability, lacks.get(capability) ?? (await whyFails(engine, runId, script, ['NET_ADMIN'])));
   }
-  return byKind((spec) => refused.get(spec.kind) ?? whyNot(spec, 'containers', equipment));
-}
-
-/** A kind counts as supported if one of its variants is. `supports` of the cluster tells about each variant. */
-function byKind(reasonOf: (spec: FaultSpec) => string | null): readonly FaultDiagnosis[] {
-  return [...KINDS].map(([kind, { trials }]) => {
-    const reasons = trials(['node1', 'node2', 'node3']).map(({ spec }) => reasonOf(spec));
-    const [first = null] = reasons;
-    return { kind, reason: first === null || reasons.includes(null) ? null : first };
-  });
+  return ({ needs }) => lacks.get(needs) ?? null;
 }
 
 /** @returns null if the command works in a side container, else the last line of its output */

@@ -4,15 +4,17 @@
  * namespace and may change addresses; and the matrix of probes, which must find exactly what all faults together
  * intend.
  */
+import type { Endpoint } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { Check, Injected } from '../../core/fault.ts';
 import { checkMatrix, type Cell } from '../matrix.ts';
+import type { Reach } from '../matrix.ts';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
 import { renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
 import type { Block, Listing } from './nft.ts';
 import { Serial } from '../../core/util/serial.ts';
-import type { Endpoint, Reach, Sidecar } from './sidecar.ts';
+import type { Sidecar } from './sidecar.ts';
 
 export interface RuledNode {
   readonly name: string;
@@ -33,8 +35,6 @@ export interface RuledNode {
   /** a container of the project that is no node of the target */
   readonly isUnlisted?: boolean;
   readonly sidecar: Sidecar;
-  /** Runs a command in the node's own container, as its user. */
-  execute(command: readonly string[]): Promise<{ readonly output: string }>;
   /** Notices an exit or a start that has just happened. */
   refresh?(): Promise<void>;
   /** Waits while its restart policy is bringing it back. */

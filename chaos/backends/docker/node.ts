@@ -6,14 +6,25 @@
 import type { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { endOfLog } from '../../core/cluster.ts';
-import type { Death, FreezeHow, NodeState, StopReport } from '../../core/cluster.ts';
+import type {
+  Answer,
+  ClusterNode,
+  Death,
+  Endpoint,
+  FreezeHow,
+  NodeState,
+  ProcessStatus,
+  StateChange,
+  StateChecksums,
+  StopReport,
+} from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
 import { Serial } from '../../core/util/serial.ts';
 import type { Disk } from '../disk.ts';
-import type { Answer, Process, ProcessStatus } from '../lab-node.ts';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
+import { changeFiles } from '../state.ts';
 import { cloneContainer } from './clone.ts';
 import type { Changes } from './clone.ts';
 import { demultiplexed, executeIn, labelsOf, runOnce } from './engine.ts';
@@ -21,7 +32,6 @@ import type { Container, Inspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import type { NetworkRules, RuledNode } from './network-rules.ts';
 import { Sidecar } from './sidecar.ts';
-import type { Endpoint } from './sidecar.ts';
 
 export interface NodeModules {
   readonly engine: ContainerRuntimeClient;
@@ -48,7 +58,7 @@ const KILLED = 137;
 /** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
 const RESTART = { everyMs: 50, budgetMs: 30_000 };
 
-export class ContainerNode implements RuledNode, Process {
+export class ContainerNode implements RuledNode, ClusterNode {
   readonly name: string;
   readonly serviceName: string;
   readonly ports: Readonly<Record<string, Port>>;
@@ -137,9 +147,19 @@ export class ContainerNode implements RuledNode, Process {
     return this.#whileRunning(this.#sidecar);
   }
 
-  /** As seen from this machine. A restart changes it. */
-  endpoint(role: string): Endpoint {
-    const port = this.ports[role] ?? 0;
+  /** SIGSTOP needs a shell and an init process in the container. */
+  get freezeMethods(): readonly FreezeHow[] {
+    return ['cgroup'];
+  }
+
+  /** The role of the port that clients use. */
+  get clientRole(): string {
+    return Object.keys(this.ports)[0] ?? '';
+  }
+
+  endpoint(role = this.clientRole): Endpoint {
+    const port = Object.hasOwn(this.ports, role) ? this.ports[role] : undefined;
+    if (port === undefined) throw new RangeError(`${this.name} has no port ${role}`);
     const owner = this.networkOwner;
     const { Ports } = owner.#whileRunning(owner.#info).NetworkSettings;
     const published = Ports[isTcp(port) ? `${port}/tcp` : port]?.[0]?.HostPort;
@@ -193,7 +213,11 @@ export class ContainerNode implements RuledNode, Process {
     return output;
   }
 
-  async execute(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {
+  changeState(change: StateChange): Promise<StateChecksums> {
+    return changeFiles(this, change);
+  }
+
+  async exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }> {
     if (this.#commands >= COMMANDS_MAX) throw new Error(`${COMMANDS_MAX} commands still run on ${this.name}`);
     this.#commands += 1;
     const executing = this.modules.engine.container.exec(this.#container, [...command], { log: false });

@@ -7,19 +7,13 @@ import { PassThrough } from 'node:stream';
 import type { Readable, Writable } from 'node:stream';
 import { GenericContainer, getContainerRuntimeClient, PullPolicy } from 'testcontainers';
 import type { StartedTestContainer } from 'testcontainers';
+import type { Endpoint } from '../../core/cluster.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../core/fault.ts';
+import type { Reach } from '../matrix.ts';
 import { parseTable, renderRemoval } from './nft.ts';
 import type { DelayedPair, Listing } from './nft.ts';
 import { Shell } from './shell.ts';
-
-/** `silent`: no answer at all, as behind a drop. `refused`: the machine answers, nobody listens. */
-export type Reach = 'open' | 'refused' | 'silent';
-
-export interface Endpoint {
-  readonly host: string;
-  readonly port: number;
-}
 
 interface Streams {
   readonly input: Writable;

@@ -1,12 +1,13 @@
 import net from 'node:net';
 import { once } from 'node:events';
+import type { Grudges } from '../../core/fault-spec.ts';
+import type { Fault } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
 import { TcpProxy } from './proxy.ts';
-import { strainOf } from '../../faults/partition.ts';
-import { LinkFault } from '../../lattice/cluster/processes/network.ts';
+import { networkOf } from '../../lattice/cluster/processes/network.ts';
 import { Links } from '../../lattice/cluster/processes/links.ts';
 import { oneWay, isolate } from '../../core/grudges.ts';
-import type { Grudges } from '../../faults/schema.ts';
+import { offered } from '../../faults/parts/offered.ts';
 
 const CUT = { silence: 'both' } as const;
 /** Without the matrix: behind these proxies stand no nodes. */
@@ -171,13 +172,13 @@ describe('a proxy', () => {
   });
 });
 
-function faultOn(proxy: TcpProxy, grudges: Grudges): LinkFault {
+function faultOn(proxy: TcpProxy, grudges: Grudges): Fault {
   const link = { from: 'node1', to: 'node2', lung: 'p2p', proxy } as const;
   const links = new Links(
     () => [link],
     () => true,
   );
-  return new LinkFault(strainOf({ kind: 'partition', grudges, ports: ['p2p'], how: 'drop' }), links);
+  return offered(networkOf(links).cut?.({ kind: 'partition', grudges, ports: ['p2p'], how: 'drop' }));
 }
 
 describe('a partition of links', () => {

@@ -1,6 +1,6 @@
 /** The events that the lab itself records in the history of every run. */
 import { z } from 'zod';
-import { FaultSpec } from '../../faults/registry.ts';
+import { Effect, FaultSpec } from '../fault-spec.ts';
 import { eventType, LongText, nodeEventType, ShortText, Timestamp } from './op.ts';
 import { Claims, Exceptions } from './properties.ts';
 
@@ -21,6 +21,9 @@ export const FAULT = eventType(
     id: z.int().min(0),
     phase: z.enum(['begun', 'complete', 'unproven', 'lifting', 'lifted', 'gone']),
     spec: FaultSpec,
+    label: z.string().max(200),
+    effect: Effect,
+    destroysState: z.boolean(),
     nodes,
   }),
 );

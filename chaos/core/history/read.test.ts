@@ -5,6 +5,7 @@ import { History } from './history.ts';
 import { HistoryUnreadableError, Op } from './op.ts';
 import { readHistory } from './read.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
+import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
 import { Calls } from './call.ts';
 import { LAB, FAULT } from './events.ts';
 
@@ -31,10 +32,7 @@ describe('a history', () => {
     const heard: Op[] = [];
     history.listen((op) => heard.push(op));
     history.invoke({ f: 'store.write', node: 'a', value: { key: 'ç\n"' } }).complete('ok', { acks: 1 });
-    history.add(
-      FAULT.op({ id: 0, phase: 'begun', spec: { kind: 'kill', nodes: ['a'] }, nodes: ['a'] }),
-      12.34,
-    );
+    history.add(FAULT.op({ id: 0, phase: 'begun', ...faultFacts({ kind: 'kill', nodes: ['a'] }) }), 12.34);
     history.add(LAB.measured.op({ what: 'x', from: 0, ms: null, budgetMs: 5, round: 1 }));
     await history.close();
     expect(await linesOf(file)).toEqual(heard);

@@ -8,7 +8,6 @@
  *
  * @see Jepsen, src/jepsen/nemesis.clj
  */
-import { struckBy } from '../../faults/registry.ts';
 import { NodeStartError } from '../cluster.ts';
 import { evidenceOf, FaultError, liftQuietly } from '../fault.ts';
 import type { Evidence } from '../fault.ts';
@@ -118,7 +117,7 @@ export class Nemesis {
   /** @throws ScenarioUnsupportedError */
   require(steps: readonly Step[]): void {
     for (const step of steps) {
-      const reason = step.do === 'fault' ? this.lab.cluster.supports(step.spec) : this.#actionOf(step).whyNot;
+      const reason = step.do === 'fault' ? this.lab.faults.supports(step.spec) : this.#actionOf(step).whyNot;
       if (reason !== null) throw new ScenarioUnsupportedError(reason);
     }
   }
@@ -182,16 +181,14 @@ export class Nemesis {
     healing: Promise<void>,
     begun: (fault: Begun) => void,
   ): Promise<Healed> {
-    const { cluster, history, progress } = this.lab;
+    const { faults, history, progress } = this.lab;
     const step = await this.#begin(round, planned, plan);
     const { id, spec, holdMs } = step;
-    const fault = cluster.fault(spec);
-    const nodes = struckBy(
-      spec,
-      cluster.nodes.map(({ name }) => name),
-    );
+    const fault = faults.fault(spec);
+    const facts = faults.describe(spec);
+    const { nodes } = facts;
     const mark = (phase: OpOf<typeof FAULT>['value']['phase'], at = history.now()): number =>
-      history.add(FAULT.op({ id, phase, spec, nodes }), at);
+      history.add(FAULT.op({ id, phase, ...facts }), at);
     const doubts: string[] = [];
     const record = (state: string, evidence: Evidence): void => {
       doubts.push(...evidence.checks.flatMap(({ claim, holds }) => (holds ? [] : claim)));

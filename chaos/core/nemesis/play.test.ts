@@ -3,17 +3,16 @@ import { limits } from '../limits.ts';
 import { honestRoot } from '../../lattice/checkers/honest-root.ts';
 import { startSimulatedCluster } from '../../lattice/cluster/simulated/cluster.ts';
 import { NodeStartError } from '../cluster.ts';
-import { breakable } from '../../lattice/cluster/open.ts';
-import type { LabCluster } from '../../lattice/cluster/open.ts';
+import type { Cluster } from '../cluster.ts';
+import { withFaults } from '../../lattice/cluster/open.ts';
+import type { OpenedCluster } from '../../lattice/cluster/open.ts';
 import type { Evidence, Fault } from '../fault.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
 import { isolate } from '../grudges.ts';
 import { History } from '../history/history.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Time } from '../util/time.ts';
 import { seeded } from '../util/seeded.ts';
 import { LATTICE } from '../../lattice/target.ts';
-import type { AnyCluster } from '../lab.ts';
 import { runClients } from '../workload.ts';
 import type { Clients } from '../workload.ts';
 import { Secrets } from '../util/secrets.ts';
@@ -24,6 +23,7 @@ import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
 import type { Op } from '../history/op.ts';
 import { LAB, FAULT } from '../history/events.ts';
 import { OBSERVED } from '../../lattice/observations.ts';
+import type { FaultSpec } from '../fault-spec.ts';
 
 function kill(id: number, at: number, holdMs: number): Step {
   return { id, at, holdMs, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } };
@@ -36,10 +36,10 @@ interface Played {
 
 async function played(
   steps: readonly Step[],
-  faultOf: (real: Pick<LabCluster, 'fault'>, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
-  { leader, ...more }: Clients & Pick<AnyCluster, 'leader'> = {},
+  faultOf: (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
+  { leader, ...more }: Clients & Pick<Cluster, 'leader'> = {},
 ): Promise<Played> {
-  const cluster = breakable(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
+  const cluster = withFaults(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
   const real = { fault: cluster.fault.bind(cluster), time: cluster.time };
   cluster.fault = (spec) => faultOf(real, spec);
   const { time } = cluster;
@@ -50,6 +50,7 @@ async function played(
   history.listen((op) => lines.push(op));
   const lab = {
     cluster: Object.assign(cluster, leader && { leader }),
+    faults: cluster,
     secrets: new Secrets(),
     history,
     time,
@@ -95,7 +96,7 @@ describe('a schedule is played', () => {
 
   it('to its end also where a fault fails: that one is unproven, the others are not', async () => {
     let injections = 0;
-    const failsOnce = (real: Pick<LabCluster, 'fault'>, spec: FaultSpec): Fault => {
+    const failsOnce = (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec): Fault => {
       const fault = asPlain(real.fault(spec));
       return {
         ...fault,
@@ -156,7 +157,7 @@ describe('a schedule is played', () => {
   });
 
   it('until a node does not start again, which is its failure', async () => {
-    const neverStarts = (real: Pick<LabCluster, 'fault'>, spec: FaultSpec): Fault => ({
+    const neverStarts = (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec): Fault => ({
       ...asPlain(real.fault(spec)),
       lift: () => Promise.reject(new NodeStartError('node1', 'it ended', '')),
     });

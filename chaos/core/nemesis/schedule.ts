@@ -3,8 +3,7 @@
  * makes one from a seed. It is stored beside the history and can be replayed and shrunk.
  */
 import { z } from 'zod';
-import { FaultSpec } from '../../faults/registry.ts';
-import { NODES_MAX } from '../../faults/schema.ts';
+import { FaultSpec, NODES_MAX } from '../fault-spec.ts';
 import { Claims, Exceptions } from '../history/properties.ts';
 import { Name } from '../util/files.ts';
 
@@ -69,13 +68,13 @@ export function withLeader(step: Step, leader: string): Step {
   const swap = (node: string): string => (node === planned ? leader : node === leader ? planned : node);
   if (step.do === 'action') return { ...step, nodes: step.nodes.map(swap) };
   const { spec } = step;
-  const grudges = Object.entries('grudges' in spec ? spec.grudges : {}).map(
+  const grudges = Object.entries(spec.grudges ?? {}).map(
     ([node, others]) => [swap(node), others.map(swap)] as const,
   );
   const swapped = {
-    ...('nodes' in spec && { nodes: spec.nodes?.map(swap) }),
-    ...('grudges' in spec && { grudges: Object.fromEntries(grudges) }),
-    ...('isolated' in spec && { isolated: spec.isolated?.map(swap) }),
+    ...(spec.nodes && { nodes: spec.nodes.map(swap) }),
+    ...(spec.grudges && { grudges: Object.fromEntries(grudges) }),
+    ...(spec.isolated && { isolated: spec.isolated.map(swap) }),
   };
-  return { ...step, spec: FaultSpec.parse({ ...spec, ...swapped }) };
+  return { ...step, spec: { ...spec, ...swapped } };
 }

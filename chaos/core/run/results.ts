@@ -3,7 +3,7 @@
  * `VERSION` is refused.
  */
 import { z } from 'zod';
-import { NODES_MAX } from '../../faults/schema.ts';
+import { NODES_MAX } from '../fault-spec.ts';
 import { Name } from '../util/files.ts';
 import { PromiseId } from '../util/promises.ts';
 import { Verdict } from '../verdict.ts';

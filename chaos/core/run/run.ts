@@ -6,7 +6,8 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { History } from '../history/history.ts';
 import { BackendUnavailableError, NodeStartError } from '../cluster.ts';
-import type { CloseReport, LabBackend } from '../cluster.ts';
+import type { CloseReport, Cluster, LabBackend } from '../cluster.ts';
+import { injectorOf } from '../fault-kind.ts';
 import { FaultError, FaultUnsupportedError } from '../fault.ts';
 import { isInterrupted, UncaughtError } from '../util/interrupt.ts';
 import { poll } from '../util/poll.ts';
@@ -19,7 +20,7 @@ import { Nemesis } from '../nemesis/nemesis.ts';
 import { play } from '../nemesis/play.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
-import type { AnyCluster, Lab, Measurement } from '../lab.ts';
+import type { Lab, Measurement } from '../lab.ts';
 import { VERSION } from './results.ts';
 import type { EvidenceFile, Order, Proof, Results, Run } from './results.ts';
 import { trouble } from './trouble.ts';
@@ -186,10 +187,12 @@ class Running {
     this.#opened = await opening.finally(() => this.#writeOrder(planned));
     const { cluster } = this.#opened;
     if (cluster.time !== undefined) history.goBy(cluster.time);
-    const schedule = scheduleOf(this.#options, (spec) => cluster.supports(spec));
+    const faults = injectorOf(target.faults, cluster);
+    const schedule = scheduleOf(this.#options, faults.supports);
     this.#writeOrder(schedule);
     const lab: Lab = {
       cluster,
+      faults,
       history,
       time: cluster.time ?? MACHINE_TIME,
       random: seeded(seed),
@@ -260,8 +263,8 @@ class Running {
     return add(error instanceof FaultError ? 'inconclusive' : 'harness');
   }
 
-  async #keepLogs(nodes: AnyCluster['nodes']): Promise<void> {
-    const keep = async (node: AnyCluster['nodes'][number]): Promise<void> =>
+  async #keepLogs(nodes: Cluster['nodes']): Promise<void> {
+    const keep = async (node: Cluster['nodes'][number]): Promise<void> =>
       writeFileSync(path.join(this.#directory, `${node.name}.log`), this.#secrets.redact(await node.logs()));
     await Promise.allSettled(nodes.map(keep));
   }

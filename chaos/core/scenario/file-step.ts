@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import { Duration } from '../util/files.ts';
 import type { Layout } from './scenario.ts';
-import type { Cast, Planned } from './scheduled.ts';
+import type { PlanContext, Planned } from './scheduled.ts';
 import { problemOfWho, select, Who } from './selectors.ts';
-import type { Verb } from './verbs.ts';
+import type { Verb } from './verb.ts';
 
 const AFTER_MS = 2_000;
 /** Catches `for: 6`, which means 6 ms. */
@@ -46,7 +46,7 @@ export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.Zo
       fields,
       after,
       at,
-      for: name === 'crash' ? 0 : holdMs,
+      for: verb.isInstant === true ? 0 : holdMs,
       times,
       every,
     } as FileStep;
@@ -58,15 +58,15 @@ export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.Zo
 }
 
 /** A step with `after` begins a new round. @throws ScenarioUnsupportedError */
-export function plannedOf(steps: readonly FileStep[], cast: Cast): readonly Planned[] {
+export function plannedOf(steps: readonly FileStep[], context: PlanContext): readonly Planned[] {
   let round = 1;
   return steps.flatMap(({ verb, who, fields, at, after = AFTER_MS, for: holdMs, times, every }) =>
-    Array.from({ length: times }, () => select(who, cast))
+    Array.from({ length: times }, () => select(who, context))
       .flat()
       .map(({ nodes, ...leader }, i) => {
         if (at === undefined && (i === 0 || every === undefined)) round += 1;
         const when = { round, at: (at ?? after) + i * (every ?? 0), holdMs };
-        return { ...when, ...leader, ...verb.deed(nodes, fields, cast) };
+        return { ...when, ...leader, ...verb.plan(nodes, fields, context) };
       }),
   );
 }

@@ -6,10 +6,10 @@ import { DIALECT } from '../../lattice/dialect.ts';
 import { checkersOf } from '../run/judgement.ts';
 import { verbsOf } from './verbs.ts';
 import { BadFileError } from '../util/files.ts';
-import { namedBy } from '../../faults/registry.ts';
 import { Schedule, withLeader } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { readOwnScenario, SCENARIOS } from '../../lattice/scenarios/index.ts';
+import { namedBy } from '../fault-spec.ts';
 import type { Scenario } from './scenario.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];

@@ -1,7 +1,8 @@
 /** A scenario: a schedule made from a seed, and the properties that the run must have. */
 import type { z } from 'zod';
+import type { FaultKind } from '../fault-kind.ts';
+import type { FaultSpec } from '../fault-spec.ts';
 import type { Workload } from '../workload.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
 import type { Properties } from '../history/properties.ts';
 import type { Schedule, Step } from '../nemesis/schedule.ts';
 
@@ -47,6 +48,8 @@ export interface Layout {
 export interface TargetSchema {
   /** @param nodes how many serve clients; null: the target's default */
   layout(nodes: number | null): Layout;
+  /** the kinds of fault, which give the verbs. Of two with the same name, the later one counts */
+  readonly faults: readonly FaultKind[];
   /** in the order in which they start; they bring the claims and the checkers */
   readonly workloads: readonly Workload[];
   /** further fields of a file, which the workloads find in the schedule */

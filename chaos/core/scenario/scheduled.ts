@@ -11,19 +11,19 @@ export interface Scheduled extends Partial<Properties>, Pick<Scenario, 'isRandom
   /** see `TargetSchema` */
   readonly settings?: Schedule['settings'];
   /** in any order */
-  readonly steps: (cast: Cast) => readonly Planned[];
+  readonly steps: (context: PlanContext) => readonly Planned[];
 }
 
 /** The options of one repetition. */
-export interface Cast extends ScheduleOptions {
+export interface PlanContext extends ScheduleOptions {
   /** the nodes that clients use, shuffled by the seed */
   readonly nodes: readonly string[];
   /** 0 ≤ x < 1 */
   readonly random: () => number;
 }
 
-export type Planned = Pick<Step, 'round' | 'at' | 'holdMs' | 'leader'> & Deed;
-export type Deed = Pick<FaultStep, 'spec'> | Pick<ActionStep, 'action' | 'nodes' | 'fields'>;
+export type Planned = Pick<Step, 'round' | 'at' | 'holdMs' | 'leader'> & StepBody;
+export type StepBody = Pick<FaultStep, 'spec'> | Pick<ActionStep, 'action' | 'nodes' | 'fields'>;
 
 export function scheduled(plan: Scheduled): Scenario {
   const { name, says, settings = {}, claims = {}, exceptions = {} } = plan;

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { shuffled } from '../util/seeded.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
-import type { Cast } from './scheduled.ts';
+import type { PlanContext } from './scheduled.ts';
 import type { Layout } from './scenario.ts';
 
 /** By their place in the order that the seed gives the nodes, so the same in all steps. */
@@ -37,7 +37,7 @@ export function problemOfWho(who: Who, { services, nodes }: Layout): string | nu
 }
 
 /** @returns one selection, or for `each` one per node. @throws ScenarioUnsupportedError if nobody fits */
-export function select(who: Who, { layout, nodes: order, random }: Cast): readonly Selection[] {
+export function select(who: Who, { layout, nodes: order, random }: PlanContext): readonly Selection[] {
   // A service may be called `leader`, too.
   const named = (name: string): readonly string[] | undefined =>
     layout.services.get(name) ?? (layout.nodes.includes(name) ? [name] : undefined);

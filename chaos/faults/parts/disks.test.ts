@@ -1,11 +1,11 @@
-import type { Disk } from '../../backends/disk.ts';
+import type { NodeDisk } from '../../core/cluster.ts';
 import { whyNotOnDisks } from './disks.ts';
 
-const shared = {} as Disk;
+const shared = {} as NodeDisk;
 const NODES = [
   { name: 'a', disk: shared },
   { name: 'b', disk: shared },
-  { name: 'c', disk: {} as Disk },
+  { name: 'c', disk: {} as NodeDisk },
   { name: 'd', disk: null },
 ];
 

@@ -1,19 +1,17 @@
 /** Which disks a fault hits. */
-import type { Disk } from '../../backends/disk.ts';
-import type { EquippedNode, LabNode } from '../../backends/lab-node.ts';
+import type { ClusterNode, NodeDisk } from '../../core/cluster.ts';
 
-export type StatefulNode = Pick<LabNode, 'name' | 'onState'>;
-export type DiskUser = Pick<EquippedNode, 'name' | 'disk'> & Partial<Pick<EquippedNode, 'tryWrite'>>;
+export type DiskUser = Pick<ClusterNode, 'name' | 'disk' | 'tryWrite'>;
 
 export interface UsedDisk {
   /** the names of its users */
   readonly name: string;
-  readonly disk: Disk;
+  readonly disk: NodeDisk;
   readonly users: readonly DiskUser[];
 }
 
 export function disksOf(names: readonly string[], nodes: readonly DiskUser[]): readonly UsedDisk[] {
-  return [...Map.groupBy(nodes, ({ disk }) => disk)].flatMap(([disk, users]) =>
+  return [...Map.groupBy(nodes, ({ disk }) => disk ?? null)].flatMap(([disk, users]) =>
     disk !== null && users.some(({ name }) => names.includes(name))
       ? { name: users.map(({ name }) => name).join(', '), disk, users }
       : [],

@@ -2,22 +2,24 @@
  * A fault of a node's whole process. The evidence is what the engine or the operating system reports, and how the
  * node's port reacts: that of a killed process refuses connections, that of a frozen one accepts them but is silent.
  */
-import { ANSWER_LIMIT_MS } from '../../lattice/cluster/ask-node.ts';
-import type { Answer, Process, ProcessStatus } from '../../backends/lab-node.ts';
+import { ANSWER_LIMIT_MS } from '../../core/cluster.ts';
+import type { Answer, Cluster, ClusterNode, ProcessStatus } from '../../core/cluster.ts';
 import { evidenceOf, FaultError } from '../../core/fault.ts';
 import type { Check, Fault } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
+import { MACHINE_TIME } from '../../core/util/time.ts';
+import type { Time } from '../../core/util/time.ts';
 import { onEach } from './together.ts';
 
 /** Times are ms since the epoch. */
-export interface ProcessSteps<Node extends Process = Process> {
+export interface ProcessSteps {
   readonly kind: string;
   /** describes the action; the node's name is appended */
   readonly means: string;
   /** @returns when it began */
-  inject(node: Node): Promise<number>;
+  inject(node: ClusterNode, time: Time): Promise<number>;
   /** @returns since when the node runs again */
-  heal(node: Node): Promise<number>;
+  heal(node: ClusterNode): Promise<number>;
   /** @param before as it was before the fault */
   check(name: string, now: ProcessStatus, before: ProcessStatus): Check;
   /** How its port must react meanwhile. @param limitMs default: as long as a busy node may take to answer */
@@ -37,15 +39,11 @@ const PORT_CLAIMS = {
 } as const;
 
 /** Applies the same fault to all named nodes at once. */
-export function onProcesses<Node extends Process>(
-  names: readonly string[],
-  nodes: readonly Node[],
-  steps: ProcessSteps<Node>,
-): Fault {
-  return onEach(names, nodes, (node) => processFault(node, steps));
+export function onProcesses(names: readonly string[], cluster: Cluster, steps: ProcessSteps): Fault {
+  return onEach(names, cluster.nodes, (node) => processFault(node, steps, cluster.time ?? MACHINE_TIME));
 }
 
-function processFault<Node extends Process>(node: Node, steps: ProcessSteps<Node>): Fault {
+function processFault(node: ClusterNode, steps: ProcessSteps, time: Time): Fault {
   const { name } = node;
   const means = `${steps.means} ${name}`;
   let before: ProcessStatus = { state: 'stopped', life: null };
@@ -60,13 +58,13 @@ function processFault<Node extends Process>(node: Node, steps: ProcessSteps<Node
       if (before.state !== 'running')
         throw new FaultError(`${name} is ${before.state}: a ${steps.kind} would prove nothing`);
       runsSince = null;
-      const beganAt = await steps.inject(node);
-      return { beganAt, completeAt: Date.now() };
+      const beganAt = await steps.inject(node, time);
+      return { beganAt, completeAt: time.epochMs() };
     },
     evidence: async () => {
       const checks = [steps.check(name, await node.status(), before)];
       const { wanted, limitMs = ANSWER_LIMIT_MS } = steps.port ?? {};
-      const answer = wanted === undefined ? null : await node.ask(limitMs);
+      const answer = wanted === undefined ? null : ((await node.ask?.(limitMs)) ?? null);
       if (wanted !== undefined && answer !== null)
         checks.push({ claim: `${name}: ${PORT_CLAIMS[wanted]} (${answer})`, holds: answer === wanted });
       return evidenceOf(checks, NOTHING_COUNTED);
@@ -78,7 +76,7 @@ function processFault<Node extends Process>(node: Node, steps: ProcessSteps<Node
       // A node that was frozen first has to process what arrived meanwhile.
       const answer = await poll(async () => {
         if ((await node.status()).state !== 'running') return null;
-        const said = (await node.ask(ANSWER_LIMIT_MS)) ?? 'unasked';
+        const said = (await node.ask?.(ANSWER_LIMIT_MS)) ?? 'unasked';
         return said === 'answered' || said === 'unasked' ? said : null;
       }, RETURN);
       const claim = answer === 'unasked' ? `${name} runs again` : `${name} answers again`;

@@ -2,6 +2,8 @@
 import { poll } from '../../core/util/poll.ts';
 import { evidenceOf } from '../../core/fault.ts';
 import type { Check, Evidence, Fault, Injected } from '../../core/fault.ts';
+import { MACHINE_TIME } from '../../core/util/time.ts';
+import type { Time } from '../../core/util/time.ts';
 
 export interface Steps {
   readonly name: string;
@@ -21,9 +23,11 @@ export class StepFault implements Fault {
   readonly name: string;
   readonly means: string;
   readonly #steps: Steps;
+  readonly #time: Time;
   #liftedAt: number | null = null;
 
-  constructor(steps: Steps) {
+  constructor(steps: Steps, time: Time = MACHINE_TIME) {
+    this.#time = time;
     this.name = steps.name;
     this.means = steps.means;
     this.#steps = steps;
@@ -31,9 +35,9 @@ export class StepFault implements Fault {
 
   async inject(): Promise<Injected> {
     this.#liftedAt = null;
-    const beganAt = Date.now();
+    const beganAt = this.#time.epochMs();
     await this.#steps.inject();
-    return { beganAt, completeAt: Date.now() };
+    return { beganAt, completeAt: this.#time.epochMs() };
   }
 
   async evidence(): Promise<Evidence> {
@@ -43,7 +47,7 @@ export class StepFault implements Fault {
   async lift(): Promise<number> {
     if (this.#liftedAt === null) {
       await this.#steps.lift();
-      this.#liftedAt = Date.now();
+      this.#liftedAt = this.#time.epochMs();
     }
     return this.#liftedAt;
   }

@@ -1,8 +1,9 @@
 import type { SyncMode } from '../../../node/protocol/events.ts';
+import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
 import { judge } from '../../../test/support/lab/judge.ts';
 import { header } from '../../../test/support/lab/story.ts';
+import type { FaultSpec } from '../../core/fault-spec.ts';
 import { bridge, isolate } from '../../core/grudges.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
 import { repeatsKeystream } from '../capture.ts';
 import { carried } from './carried.ts';
 import { modeHonesty } from './mode-honesty.ts';
@@ -147,7 +148,6 @@ function cut(...ports: string[]): FaultSpec {
 
 /** A history with one fault, in which all nodes begin on P2P. */
 function run(spec: FaultSpec, lines: readonly Op[]): readonly Op[] {
-  const nodes = 'nodes' in spec ? spec.nodes : [];
   const phases = [
     ['begun', CUT_AT],
     ['complete', CUT_AT + 50],
@@ -157,7 +157,7 @@ function run(spec: FaultSpec, lines: readonly Op[]): readonly Op[] {
   const all: readonly Op[] = [
     { ...LAB.mark.op('steady'), time: 0 },
     ...NODES.map((node) => status(node, 0, 'P2P')),
-    ...phases.map(([phase, at]) => ({ ...FAULT.op({ id: 0, phase, spec, nodes }), time: at })),
+    ...phases.map(([phase, at]) => ({ ...FAULT.op({ id: 0, phase, ...faultFacts(spec) }), time: at })),
     ...lines,
     { ...LAB.mark.op('recovered'), time: END },
   ];

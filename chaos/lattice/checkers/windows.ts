@@ -1,17 +1,12 @@
 /** The faults of a history as time windows, and what each kind excuses. All checkers use these same rules. */
+import type { FaultFacts } from '../../core/fault-kind.ts';
+import { coversPort, Effect } from '../../core/fault-spec.ts';
 import { isCut } from '../../core/grudges.ts';
-import type { Effect } from '../../faults/kind.ts';
-import { kindOf } from '../../faults/registry.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
-import { coversPort } from '../../faults/schema.ts';
 import type { Op, OpOf } from '../../core/history/op.ts';
 import { FAULT } from '../../core/history/events.ts';
 
-export interface FaultWindow {
+export interface FaultWindow extends Omit<FaultFacts, 'label'> {
   readonly id: number;
-  readonly spec: FaultSpec;
-  /** the nodes whose process, disk or clock it affects; empty for a partition, which affects only links */
-  readonly nodes: readonly string[];
   readonly begunAt: number;
   /** in force everywhere; Infinity: never */
   readonly completeAt: number;
@@ -34,11 +29,13 @@ export class FaultWindows {
 
   add(op: Op): void {
     if (!FAULT.is(op)) return;
-    const [{ id, phase, spec, nodes }, at] = [op.value, op.time];
+    const [{ id, phase, spec, nodes, effect, destroysState }, at] = [op.value, op.time];
     const known = this.#windows.get(id) ?? {
       id,
       spec,
       nodes,
+      effect,
+      destroysState,
       begunAt: at,
       completeAt: Infinity,
       liftingAt: Infinity,
@@ -87,8 +84,8 @@ export function isAnythingUnproven(windows: readonly FaultWindow[], at: number):
 /** A node may have restarted in this time. Its cuts have gaps until its new network namespace has its rules. */
 export function isAnythingStarted(windows: readonly FaultWindow[], from: number, to: number): boolean {
   return windows.some(
-    ({ spec, begunAt, goneAt }) =>
-      ['stopped', 'restarted'].includes(kindOf(spec).effect) && begunAt <= to && goneAt >= from,
+    ({ effect, begunAt, goneAt }) =>
+      ['stopped', 'restarted'].includes(effect) && begunAt <= to && goneAt >= from,
   );
 }
 
@@ -103,7 +100,7 @@ export function excuses(
     'blurred',
     ...(operations === 'reads' ? [] : ['no-writes' as const]),
   ];
-  return windows.filter(({ spec, nodes }) => effects.includes(kindOf(spec).effect) && nodes.includes(node));
+  return windows.filter(({ effect, nodes }) => effects.includes(effect) && nodes.includes(node));
 }
 
 /** Whether one node can reach the other over this lung at this time; null: unknown. */
@@ -119,7 +116,7 @@ export function isReachable(
   const cuts = on.filter((window) => cutsLink(window, from, to, lung) && window.liftedAt > at);
   // A stopped or frozen node is silent until the fault is lifted; a restarting node may answer at any time.
   const stops = on.filter(
-    ({ spec, nodes }) => ['stopped', 'frozen'].includes(kindOf(spec).effect) && nodes.includes(to),
+    ({ effect, nodes }) => ['stopped', 'frozen'].includes(effect) && nodes.includes(to),
   );
   if (cuts.some(isWhole) || stops.some(isWhole)) return false;
   return cuts.length > 0 || isBlurred(windows, to, at, at) ? null : true;
@@ -127,6 +124,6 @@ export function isReachable(
 
 /** Whether this is a partition that cuts the two nodes apart on this lung. */
 export function cutsLink({ spec }: FaultWindow, a: string, b: string, lung: 'p2p' | 'http'): boolean {
-  if (spec.kind !== 'partition') return false;
+  if (spec.grudges === undefined) return false;
   return coversPort(spec, lung) && isCut(spec.grudges, a, b);
 }

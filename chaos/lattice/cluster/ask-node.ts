@@ -1,7 +1,8 @@
 /** Single requests that a fault sends to a node, each over its own connection. */
 import http from 'node:http';
+import { ANSWER_LIMIT_MS } from '../../core/cluster.ts';
+import type { Answer } from '../../core/cluster.ts';
 import { LatticeClient } from './client.ts';
-import type { Answer } from '../../backends/lab-node.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
 const TIMEOUT_MS = 3_000;
@@ -13,9 +14,6 @@ interface Asked {
   readonly url: string;
   readonly apiToken: string | null;
 }
-
-/** A healthy node may take this long to answer if the machine is busy. */
-export const ANSWER_LIMIT_MS = 5_000;
 
 /** A node that starts on a busy machine answers after seconds. */
 export const START_ANSWER_LIMIT_MS = 20_000;
@@ -56,13 +54,13 @@ export async function slotOf({ url, apiToken }: Asked): Promise<number | null> {
 export async function tryWriteTo(
   node: Asked,
   characters: number,
-): Promise<{ readonly taken: boolean; readonly said: string }> {
+): Promise<{ readonly isAccepted: boolean; readonly answer: string }> {
   count += 1;
   const key = `${TRIAL_KEYS}${count % KEYS}`;
   const result = await asking(node, (client) => client.put(key, 'x'.repeat(characters)));
   return result.outcome === 'ok'
-    ? { taken: true, said: 'taken' }
-    : { taken: false, said: `${result.outcome}: ${result.reason}` };
+    ? { isAccepted: true, answer: 'taken' }
+    : { isAccepted: false, answer: `${result.outcome}: ${result.reason}` };
 }
 
 async function asking<T>(

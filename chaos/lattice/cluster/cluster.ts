@@ -1,20 +1,55 @@
-/**
- * A cluster as its backend made it: the machines, how to talk to their nodes, and which equipment for faults this
- * machine has. `breakable` (./open.ts) turns it into a `LabCluster`.
- */
-import type { ClusterNode, LabBackend, Machines } from '../../core/cluster.ts';
+/** What the lattice's three backends add to a cluster: how to talk to its nodes. */
+import type { Cluster, ClusterNode, ClusterOptions, Preparation } from '../../core/cluster.ts';
 import type { NodeClient } from './client.ts';
 
-/** The two ways between nodes, each with a port of its own. */
-export type Lung = 'p2p' | 'http';
-
-export interface Site extends Machines {
-  readonly backend: LabBackend;
+export interface LatticeCluster extends Cluster {
+  readonly nodes: readonly LatticeNode[];
   /** bearer token of the write API; null where loopback may write without one */
   readonly apiToken: string | null;
   /** makes a client for a node without HTTP; absent: clients use the node's URL */
-  readonly clientOf?: (node: ClusterNode) => NodeClient;
-  readonly equipment: Equipment;
+  readonly clientOf?: (node: LatticeNode) => NodeClient;
+}
+
+export interface LatticeNode extends ClusterNode {
+  /**
+   * Base URL of the node's HTTP API as seen from here. A restart may change it: do not cache it. Reading it never
+   * throws; while the node does not run, nothing answers there.
+   */
+  readonly url: string;
+  /** Resolves when it serves. @throws NodeStartError */
+  start(): Promise<StartReport>;
+  /** processor time that it has used since its start, all threads, in ms */
+  cpuMs(): Promise<number>;
+}
+
+/** Milliseconds since the epoch. */
+export interface StartReport {
+  /** its process was created */
+  readonly launchedAt: number;
+  /** it first answered `/health` */
+  readonly answersAt: number;
+  /** its API first answered, so its state was loaded */
+  readonly servesAt: number;
+}
+
+export interface LatticeOptions extends ClusterOptions {
+  /** 1–20 */
+  readonly nodes: number;
+  /** containers: the directory with docker-compose.yml and the node's source; default: this repository */
+  readonly checkout?: string | undefined;
+  /** default: no preparation */
+  readonly prepare?: LatticePreparation;
+  /** The zones of the first nodes, in their order. Default: no zones */
+  readonly zones?: readonly string[];
+  /** further environment for every node, overriding the cluster's own */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface LatticePreparation extends Preparation {
+  /** guests will join, and containers need an image for them; default false */
+  readonly guests?: boolean;
+  /** the image that containers start with; default: the image under test */
+  readonly firstImage?: string | undefined;
 }
 
 /** A step of changing the cluster's key, as the node's command `key` names it. */
@@ -26,31 +61,3 @@ export interface Guest {
   readonly program?: string;
   readonly env: Readonly<Record<string, string>>;
 }
-
-/** What some faults need and not every cluster has. */
-export type Need = 'clocks' | 'disks';
-
-export interface Equipment {
-  /** for each need, why it is missing; null: it is there */
-  readonly lacks: Readonly<Record<Need, string | null>>;
-  readonly hasImage: (name: string) => boolean;
-  readonly portRoles: readonly string[];
-  /** A target's project, or one that somebody else started. Only the faults for any project are possible. */
-  readonly isForeign: boolean;
-  readonly networks: Networks;
-}
-
-export interface Networks {
-  /** the roles of the UDP ports */
-  readonly udpRoles: readonly string[];
-  /** for each node without a network of its own: whose network it uses; null: none */
-  readonly owners: ReadonlyMap<string, string | null>;
-}
-
-export const FULLY_EQUIPPED: Equipment = {
-  lacks: { clocks: null, disks: null },
-  hasImage: () => false,
-  portRoles: ['p2p', 'http'],
-  isForeign: false,
-  networks: { udpRoles: [], owners: new Map() },
-};

@@ -2,7 +2,7 @@
 import { LatticeClient } from './client.ts';
 import { START_ANSWER_LIMIT_MS } from './ask-node.ts';
 import { poll } from '../../core/util/poll.ts';
-import type { StartReport } from '../../core/cluster.ts';
+import type { StartReport } from './cluster.ts';
 
 export interface StartWatch {
   readonly url: () => string;

@@ -4,50 +4,41 @@
  */
 import { z } from 'zod';
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
+import type { FaultKind } from '../../core/fault-kind.ts';
+import type { SpecOf } from '../../core/fault-spec.ts';
 import type { Check } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
-import type { LabNode } from '../../backends/lab-node.ts';
-import type { Guest } from '../cluster/cluster.ts';
-import type { FaultKind } from '../../faults/kind.ts';
 import { StepFault } from '../../faults/parts/steps.ts';
+import type { LatticeNode } from '../cluster/cluster.ts';
+import type { OwnCluster } from './own-cluster.ts';
+import { whyNotOwn } from './own-cluster.ts';
 
-const schema = z.strictObject({
-  kind: z.literal('liar'),
+const fields = {
   lies: z.array(z.enum(LIE_NAMES)).min(1).readonly().describe('told in this order, in a loop'),
   eachMs: z.int().min(100).max(600_000).describe('how long each lie is told'),
-});
+};
 
 const FIRST_LIE = { everyMs: 100, budgetMs: 20_000 };
 /** Extra time for the remaining lies: the liar keeps to a lie until it has been able to send it. */
 const LAST_LIE = { everyMs: 500, budgetMs: 20_000 };
 
-export const liar: FaultKind<typeof schema> = {
-  schema,
+export const liar: FaultKind<SpecOf<typeof fields>, OwnCluster> = {
+  name: 'liar',
+  label: 'lying member',
+  fields,
   effect: 'none',
-  hasGuest: true,
-  proof: 'The new node sends false messages, such as wrong roots. Its log lists each kind that it has sent.',
-  trials: () => [{ name: 'liar', spec: { kind: 'liar', lies: ['covers'], eachMs: 1_000 } }],
-  strikes: () => [],
-  backends: {
-    containers: {
-      by: 'An extra node joins. It runs a malicious build from an image of its own.',
-      make: (spec, site) => lying(spec, site),
-    },
-    processes: {
-      by: 'An extra node joins. It runs a malicious build.',
-      make: (spec, site) => lying(spec, site),
-    },
-    simulated: null,
+  docs: {
+    does: 'An extra node joins. It runs a malicious build.',
+    proof:
+      'The new node sends false messages, such as wrong roots. Its log lists each kind that it has sent.',
   },
+  examples: () => ({ 'one lie': { lies: ['covers'], eachMs: 1_000 } }),
+  whyNot: whyNotOwn,
+  make: lying,
 };
 
-interface Host {
-  grow(guest: Guest): Promise<LabNode>;
-  shrink(): Promise<void>;
-}
-
-function lying({ lies, eachMs }: z.infer<typeof schema>, cluster: Host): StepFault {
-  let member: LabNode | null = null;
+function lying({ lies, eachMs }: SpecOf<typeof fields>, cluster: OwnCluster): StepFault {
+  let member: LatticeNode | null = null;
   const env = { AETHEL_LIES: lies.join(), AETHEL_LIE_MS: String(eachMs) };
   // A lie that falsifies only answers is not missing if nobody asked. But it does not count as sent.
   const readLog = async (): Promise<Readonly<Record<'sent' | 'missing', readonly string[]>>> => {

@@ -2,15 +2,15 @@
  * Gives the whole cluster a new key while it runs, as an operator does: add the new key, use it, and remove the old one
  * when the fault is lifted. No node may be disturbed by it.
  */
-import { z } from 'zod';
 import type { ClusterNode } from '../../core/cluster.ts';
+import type { FaultKind } from '../../core/fault-kind.ts';
+import type { FaultSpec } from '../../core/fault-spec.ts';
 import type { Check } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
 import type { KeyStep } from '../cluster/cluster.ts';
-import type { FaultKind } from '../../faults/kind.ts';
 import { StepFault } from '../../faults/parts/steps.ts';
-
-const schema = z.strictObject({ kind: z.literal('new-key') });
+import type { OwnCluster } from './own-cluster.ts';
+import { whyNotOwn } from './own-cluster.ts';
 
 /** Nodes check the key file once a second; a busy machine may take longer. */
 const READ_BUDGET_MS = 10_000;
@@ -19,37 +19,31 @@ const LOOK_EVERY_MS = 100;
 const CHANGED = 'The cluster keys have changed';
 const FINGERPRINT = /^[0-9a-f]{4}-[0-9a-f]{4}/gm;
 
-export const newKey: FaultKind<typeof schema> = {
-  schema,
+export const newKey: FaultKind<FaultSpec, OwnCluster> = {
+  name: 'new-key',
+  label: 'new cluster key',
+  fields: {},
   effect: 'links',
-  proof: 'Each node logs that it uses the new key, and then that it accepts no other one.',
-  trials: () => [{ name: 'new-key', spec: { kind: 'new-key' } }],
-  backends: {
-    containers: {
-      by: 'The commands `key add`, `key use` and `key remove` change the file that all nodes read.',
-      make: (_, site) => changedKey(site),
-    },
-    processes: { by: 'The same.', make: (_, site) => changedKey(site) },
-    simulated: null,
+  docs: {
+    does: 'The commands `key add`, `key use` and `key remove` change the file that all nodes read.',
+    proof: 'Each node logs that it uses the new key, and then that it accepts no other one.',
   },
+  examples: () => ({ 'all nodes': {} }),
+  whyNot: whyNotOwn,
+  make: (_, cluster) => changedKey(cluster),
 };
 
-interface Keyed {
-  readonly nodes: readonly ClusterNode[];
-  changeKey(step: KeyStep): Promise<string>;
-}
-
-function changedKey(site: Keyed): StepFault {
+function changedKey(cluster: OwnCluster): StepFault {
   let keys: readonly string[] = [];
   const checks = (): Promise<readonly Check[]> =>
     Promise.all(
-      site.nodes.map(async (node) => ({
+      cluster.nodes.map(async (node) => ({
         claim: `${node.name} has read that these keys are valid: ${keys.join(', ')}`,
         holds: await hasRead(node, keys),
       })),
     );
   const change = async (step: KeyStep): Promise<void> => {
-    keys = (await site.changeKey(step)).match(FINGERPRINT) ?? [];
+    keys = (await cluster.changeKey(step)).match(FINGERPRINT) ?? [];
     await poll(async () => ((await checks()).every(({ holds }) => holds) ? true : null), {
       everyMs: LOOK_EVERY_MS,
       budgetMs: READ_BUDGET_MS,

@@ -5,35 +5,31 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
-import { z } from 'zod';
-import type { LatticeNode } from '../cluster/containers/node.ts';
+import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { P2P_PORT } from '../cluster/ports.ts';
 import { NodeStartError } from '../../core/cluster.ts';
 import type { ClusterNode } from '../../core/cluster.ts';
-import type { FaultKind } from '../../faults/kind.ts';
+import type { FaultKind } from '../../core/fault-kind.ts';
+import type { NodesSpec } from '../../core/fault-spec.ts';
 import { StepFault } from '../../faults/parts/steps.ts';
 import { onEach } from '../../faults/parts/together.ts';
-import { nodes } from '../../faults/schema.ts';
+import type { OwnCluster } from './own-cluster.ts';
+import { whyNotOwn } from './own-cluster.ts';
 
-const schema = z.strictObject({ kind: z.literal('p2p-port-taken'), nodes });
-
-export const p2pPortTaken: FaultKind<typeof schema> = {
-  schema,
+export const p2pPortTaken: FaultKind<NodesSpec, OwnCluster> = {
+  name: 'p2p-port-taken',
+  label: 'P2P port taken',
   effect: 'restarted',
-  proof: 'A process of the lab holds the port, and has held it since before the start of the node.',
-  trials: ([first = '']) => [{ name: 'p2p port taken', spec: { kind: 'p2p-port-taken', nodes: [first] } }],
-  backends: {
-    containers: {
-      by: 'The node restarts with an entry point that first lets another process bind the P2P port.',
-      make: (spec, site) => onEach(spec.nodes, site.nodes, (node) => taken(node, inContainer(node))),
-    },
-    processes: {
-      by: 'The node restarts while the lab listens on its P2P port.',
-      make: (spec, site) =>
-        onEach(spec.nodes, site.nodes, (node) => taken(node, inLab(site.p2pPortOf(node.name)))),
-    },
-    simulated: null,
+  docs: {
+    does: 'The node restarts while another process holds its P2P port.',
+    proof: 'A process of the lab holds the port, and has held it since before the start of the node.',
   },
+  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  whyNot: whyNotOwn,
+  make: (spec, cluster) =>
+    cluster.backend === 'containers'
+      ? onEach(spec.nodes, cluster.nodes, (node) => taken(node, inContainer(node)))
+      : onEach(spec.nodes, cluster.nodes, (node) => taken(node, inLab(node.endpoint('p2p').port))),
 };
 
 interface Holder {
@@ -78,7 +74,7 @@ function inLab(port: number): Holder {
 }
 
 /** Each start gives a container new ports, so the holder starts with it, until a file says that the fault is over. */
-function inContainer(node: LatticeNode): Holder {
+function inContainer(node: LatticeContainer): Holder {
   const over = `/var/lib/aethel/port-released-${randomUUID()}`;
   const hold = `my $port = IO::Socket::INET->new(LocalPort => ${P2P_PORT}) or die $@; exit if fork;
 open my $pid, ">", "/tmp/holder"; print $pid $$; close $pid; sleep`;

@@ -1,40 +1,31 @@
 /** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
 import { z } from 'zod';
-import type { ClusterNode } from '../../core/cluster.ts';
+import type { FaultKind } from '../../core/fault-kind.ts';
+import { NODES_MAX } from '../../core/fault-spec.ts';
+import type { SpecOf } from '../../core/fault-spec.ts';
 import type { Check } from '../../core/fault.ts';
 import { answers } from '../cluster/ask-node.ts';
-import type { FaultKind } from '../../faults/kind.ts';
 import { StepFault } from '../../faults/parts/steps.ts';
-import { NODES_MAX } from '../../faults/schema.ts';
+import type { OwnCluster } from './own-cluster.ts';
+import { whyNotOwn } from './own-cluster.ts';
 
-const schema = z.strictObject({
-  kind: z.literal('scale'),
+const fields = {
   to: z.int().min(1).max(NODES_MAX).describe('the new number of nodes; the last ones start or stop'),
-});
-
-export const scale: FaultKind<typeof schema> = {
-  schema,
-  effect: 'stopped',
-  proof: 'As many nodes answer as there should be.',
-  trials: (names) => [
-    { name: 'scale: one more', spec: { kind: 'scale', to: names.length + 1 } },
-    { name: 'scale: one fewer', spec: { kind: 'scale', to: names.length - 1 } },
-  ],
-  strikes: ({ to }, names) => names.slice(to),
-  backends: {
-    containers: { by: 'New nodes start, or some nodes stop.', make: (spec, site) => scaled(spec.to, site) },
-    processes: { by: 'New nodes start, or some nodes stop.', make: (spec, site) => scaled(spec.to, site) },
-    simulated: null,
-  },
 };
 
-interface Scalable {
-  readonly nodes: readonly ClusterNode[];
-  grow(): Promise<unknown>;
-  shrink(): Promise<void>;
-}
+export const scale: FaultKind<SpecOf<typeof fields>, OwnCluster> = {
+  name: 'scale',
+  label: 'scaling',
+  fields,
+  effect: 'stopped',
+  affects: ({ to }, names) => names.slice(to),
+  docs: { does: 'New nodes start, or some nodes stop.', proof: 'As many nodes answer as there should be.' },
+  examples: ({ nodes }) => ({ 'one more': { to: nodes.length + 1 }, 'one fewer': { to: nodes.length - 1 } }),
+  whyNot: whyNotOwn,
+  make: (spec, cluster) => scaled(spec.to, cluster),
+};
 
-function scaled(to: number, cluster: Scalable): StepFault {
+function scaled(to: number, cluster: OwnCluster): StepFault {
   const from = cluster.nodes.length;
   const leaving = cluster.nodes.slice(to);
   const counted = async (wanted: number): Promise<readonly Check[]> => {

@@ -1,14 +1,15 @@
-import { FULLY_EQUIPPED } from '../cluster/cluster.ts';
-import { whyNot } from '../cluster/open.ts';
-import { preparationFor } from '../../faults/registry.ts';
-
+import type { ContainerCluster } from '../cluster/containers/cluster.ts';
+import { latticePreparationFor } from './index.ts';
+import { upgrade } from './upgrade.ts';
 const spec = { kind: 'upgrade', nodes: ['node1'] } as const;
 
 it('starts the cluster with the image that `from` names', () => {
-  expect(preparationFor([{ ...spec, from: 'old:1' }]).firstImage).toBe('old:1');
-  expect(preparationFor([{ ...spec, image: 'new:2' }]).firstImage).toBeUndefined();
+  expect(latticePreparationFor([{ ...spec, from: 'old:1' }]).firstImage).toBe('old:1');
+  expect(latticePreparationFor([{ ...spec, image: 'new:2' }]).firstImage).toBeUndefined();
 });
 
 it('does not call a restart an upgrade', () => {
-  expect(whyNot(spec, 'containers', FULLY_EQUIPPED)).toBe('an upgrade needs the name of another image');
+  expect(upgrade.whyNot?.(spec, { backend: 'containers' } as ContainerCluster)).toBe(
+    'an upgrade needs the name of another image',
+  );
 });

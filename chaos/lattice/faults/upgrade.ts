@@ -8,48 +8,50 @@
 import { z } from 'zod';
 import type { Check } from '../../core/fault.ts';
 import { answers } from '../cluster/ask-node.ts';
-import type { LatticeNode } from '../cluster/containers/node.ts';
+import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { NODE_IMAGE } from '../../backends/docker/image.ts';
-import type { FaultKind } from '../../faults/kind.ts';
+import type { Cluster } from '../../core/cluster.ts';
+import type { FaultKind } from '../../core/fault-kind.ts';
+import type { SpecOf } from '../../core/fault-spec.ts';
+import { nodes } from '../../core/fault-spec.ts';
 import { StepFault } from '../../faults/parts/steps.ts';
-import { nodes } from '../../faults/schema.ts';
+import type { ContainerCluster } from '../cluster/containers/cluster.ts';
+import { whyNotOwn } from './own-cluster.ts';
 
-const schema = z.strictObject({
-  kind: z.literal('upgrade'),
+const fields = {
   nodes,
   image: z.string().min(1).max(200).optional().describe('one node after the other runs this image instead'),
   from: z.string().min(1).max(200).optional().describe('the cluster starts with this image'),
-});
+};
 
 /** The image that the trial upgrades to; test/faults/next-image.ts builds it. */
 export const NEXT_IMAGE = `${NODE_IMAGE}-next`;
 
-export const upgrade: FaultKind<typeof schema> = {
-  schema,
+export const upgrade: FaultKind<SpecOf<typeof fields>, ContainerCluster> = {
+  name: 'upgrade',
+  fields,
   effect: 'restarted',
-  firstImage: ({ from }) => from,
-  proof: 'Each node runs the requested image and answers.',
-  trials: (names) => [{ name: 'upgrade', spec: { kind: 'upgrade', nodes: names, image: NEXT_IMAGE } }],
-  backends: {
-    containers: {
-      by: 'The nodes keep their data and change `from` an image to your checkout, or to an `image` and back.',
-      whyNot: ({ image, from }, { hasImage }) => {
-        if (image === undefined)
-          return from === undefined ? 'an upgrade needs the name of another image' : null;
-        return hasImage(image) ? null : `the engine has no image ${image}`;
-      },
-      make: (spec, site) => {
-        const struck = site.nodes.filter(({ name }) => spec.nodes.includes(name));
-        return changed(struck, spec.image ?? site.image, spec.image !== undefined);
-      },
-    },
-    processes: 'processes run no image',
-    simulated: null,
+  docs: {
+    does: 'Containers keep their data and change `from` an image to your checkout, or to an `image` and back.',
+    proof: 'Each node runs the requested image and answers.',
+  },
+  examples: ({ nodes: names }) => ({ 'all nodes': { nodes: names, image: NEXT_IMAGE } }),
+  whyNot: (spec, cluster) => {
+    const reason =
+      (cluster as Cluster).backend === 'processes' ? 'processes run no image' : whyNotOwn(spec, cluster);
+    if (reason !== null) return reason;
+    if (spec.image === undefined)
+      return spec.from === undefined ? 'an upgrade needs the name of another image' : null;
+    return cluster.hasImage(spec.image) ? null : `the engine has no image ${spec.image}`;
+  },
+  make: (spec, cluster) => {
+    const upgraded = cluster.nodes.filter(({ name }) => spec.nodes.includes(name));
+    return changed(upgraded, spec.image ?? cluster.image, spec.image !== undefined);
   },
 };
 
-function changed(upgraded: readonly LatticeNode[], image: string, goesBack: boolean): StepFault {
-  const originals = new Map<LatticeNode, string>();
+function changed(upgraded: readonly LatticeContainer[], image: string, goesBack: boolean): StepFault {
+  const originals = new Map<LatticeContainer, string>();
   const checks = (isBack: boolean): Promise<readonly Check[]> =>
     Promise.all(
       upgraded.map(async (node) => {

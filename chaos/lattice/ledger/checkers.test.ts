@@ -1,3 +1,4 @@
+import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
 import { CheckerSet } from '../../core/checker.ts';
 import { split } from '../../core/grudges.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
@@ -67,7 +68,7 @@ function verdicts(paid: readonly Payment[], extra: readonly (Op | Payment)[] = [
       }),
       time: 0,
     },
-    ...phases.map(([phase, at]) => ({ ...FAULT.op({ id: 0, phase, spec: CUT, nodes: [] }), time: at })),
+    ...phases.map(([phase, at]) => ({ ...FAULT.op({ id: 0, phase, ...faultFacts(CUT) }), time: at })),
     ...paid,
     payment(11_000, 'north.1', { site: 'south', entry: 3_000 }),
     payment(11_000, 'north.1', { amount: 11, outcome: 'id-reused' }),

@@ -322,7 +322,7 @@ function lonePartitions({ faults: { all }, ledgerFaults }: Payments): readonly F
   const spans = [...all, ...ledgerFaults.map(({ value, time }) => ({ begunAt: value.from, liftedAt: time }))];
   return all.filter(
     (cut) =>
-      cut.spec.kind === 'partition' &&
+      cut.spec.grudges !== undefined &&
       cut.isProven &&
       Number.isFinite(cut.liftingAt) &&
       cut.liftingAt - cut.completeAt > GAP_LIMIT_MS &&

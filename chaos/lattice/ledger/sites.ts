@@ -13,14 +13,15 @@ import { freePorts } from '../../backends/processes/free-ports.ts';
 import { TcpProxy } from '../../backends/processes/proxy.ts';
 import { makeScratchDirectory, removeLabDirectory } from '../../backends/processes/run-file.ts';
 import { endOfLog, NodeStartError } from '../../core/cluster.ts';
-import type { ClusterNode, Death } from '../../core/cluster.ts';
+import type { Death } from '../../core/cluster.ts';
 import { poll } from '../../core/util/poll.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
+import type { LatticeNode } from '../cluster/cluster.ts';
 import type { Payment } from './ops.ts';
 
 export interface LedgerOptions {
   readonly cluster: {
-    readonly nodes: readonly Pick<ClusterNode, 'name' | 'url'>[];
+    readonly nodes: readonly Pick<LatticeNode, 'name' | 'url'>[];
     readonly apiToken: string | null;
   };
   /** by site: the names of its nodes */
@@ -269,7 +270,7 @@ export class LedgerProcess {
   }
 }
 
-function addressOf(node: Pick<ClusterNode, 'url'>): { readonly host: string; readonly port: number } {
+function addressOf(node: Pick<LatticeNode, 'url'>): { readonly host: string; readonly port: number } {
   const { hostname: host, port } = new URL(node.url);
   return { host, port: Number(port) };
 }

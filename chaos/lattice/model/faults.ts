@@ -2,7 +2,6 @@
 import { cutsLink, excuses, isAnythingStarted } from '../checkers/windows.ts';
 import type { FaultWindow } from '../checkers/windows.ts';
 import { holdsGrudge } from '../../core/grudges.ts';
-import { kindOf } from '../../faults/registry.ts';
 import type { Write } from '../checkers/operations.ts';
 
 /** A member that was stopped by SIGTERM no longer counts after this time (docs/how-to/members.md). */
@@ -18,7 +17,7 @@ export class Faults {
   constructor(nodes: readonly string[], windows: readonly FaultWindow[]) {
     this.#nodes = nodes;
     this.#windows = windows;
-    this.#destroying = windows.filter(({ spec }) => kindOf(spec).destroysState === true);
+    this.#destroying = windows.filter(({ destroysState }) => destroysState);
   }
 
   /** When the last fault was gone. */
@@ -78,12 +77,10 @@ export class Faults {
     const whole = this.#windows.filter(
       ({ isProven, completeAt, liftingAt }) => isProven && completeAt < invokedAt && liftingAt > to,
     );
-    const down = whole.flatMap(({ spec, nodes }) =>
-      ['stopped', 'frozen'].includes(kindOf(spec).effect) ? nodes : [],
-    );
+    const down = whole.flatMap(({ effect, nodes }) => (['stopped', 'frozen'].includes(effect) ? nodes : []));
     const cuts = this.hasRestarted(null, invokedAt, to) ? [] : whole;
     const drops = (cut: FaultWindow, sender: string, receiver: string): boolean =>
-      cut.spec.kind === 'partition' &&
+      cut.spec.grudges !== undefined &&
       holdsGrudge(cut.spec.grudges, receiver, sender) &&
       cutsLink(cut, sender, receiver, 'p2p') &&
       cutsLink(cut, sender, receiver, 'http');
@@ -97,7 +94,7 @@ export class Faults {
 }
 
 function isStop(spec: FaultWindow['spec']): boolean {
-  if (spec.kind === 'restart') return spec.how === 'sigterm';
+  if (spec.kind === 'restart') return spec['how'] === 'sigterm';
   return ['stop', 'scale', 'upgrade', 'p2p-port-taken'].includes(spec.kind);
 }
 

@@ -1,5 +1,4 @@
 /** Which probes go with which fault. They run on real nodes, in scenarios that claim their checker. */
-import type { FaultName } from '../../faults/registry.ts';
 import type { Claims } from '../../core/history/properties.ts';
 import type { Injection } from '../../core/workload.ts';
 import type { Play } from '../steps.ts';
@@ -10,7 +9,7 @@ import { p2pStart } from './p2p-start.ts';
 import type { FaultProbe, ProbeSteps } from './probe.ts';
 import { afterRestore, aroundBackup } from './restored-copy.ts';
 
-const PROBES: Partial<Record<FaultName, readonly [checker: string, FaultProbe]>> = {
+const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = {
   'p2p-port-taken': ['starts-without-p2p', p2pStart],
   wipe: ['newcomer-waits', newcomer],
   'disk-full': ['refuses-when-full', fullDisk],

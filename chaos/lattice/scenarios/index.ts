@@ -1,8 +1,8 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
+import { NODES_MAX } from '../../core/fault-spec.ts';
 import { BadFileError } from '../../core/util/files.ts';
 import { busyMachine } from './busy-machine.ts';
-import { NODES_MAX } from '../../faults/schema.ts';
 import { readScenarioFile, scenarioOf } from '../../core/scenario/file.ts';
 import { DIALECT } from '../dialect.ts';
 import { ledgerRandom } from './ledger-random.ts';

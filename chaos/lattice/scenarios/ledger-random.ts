@@ -3,7 +3,7 @@ import { split } from '../../core/grudges.ts';
 import { oneOf } from '../../core/util/seeded.ts';
 import { drawFaults } from '../../faults/draw.ts';
 import { scheduled } from '../../core/scenario/scheduled.ts';
-import type { Cast, Planned } from '../../core/scenario/scheduled.ts';
+import type { PlanContext, Planned } from '../../core/scenario/scheduled.ts';
 import { TWO_SITES } from '../ledger/sites.ts';
 
 /** Long enough for a site to find the other one unreachable. */
@@ -15,17 +15,21 @@ export const ledgerRandom = scheduled({
   says: "injects random faults for --duration, under the ledger's payers",
   claims: { ledger: true },
   settings: { clients: { facts: { writeEveryMs: 1_000, readEveryMs: 200 }, scriptEveryMs: 400 } },
-  steps: (cast) =>
-    [...Map.groupBy(drawFaults(cast, ['p2p', 'http']), ({ round }) => round).values()].flatMap((drawn, i) => {
-      const aimed = i % 2 === 0 && drawn[0] !== undefined ? aimedRound(drawn[0], i === 0, cast) : drawn;
-      return aimed.every((step) => !('spec' in step) || cast.supports(step.spec) === null) ? aimed : drawn;
-    }),
+  steps: (context) =>
+    [...Map.groupBy(drawFaults(context, ['p2p', 'http']), ({ round }) => round).values()].flatMap(
+      (drawn, i) => {
+        const aimed = i % 2 === 0 && drawn[0] !== undefined ? aimedRound(drawn[0], i === 0, context) : drawn;
+        return aimed.every((step) => !('spec' in step) || context.supports(step.spec) === null)
+          ? aimed
+          : drawn;
+      },
+    ),
 });
 
 function aimedRound(
   { round, at, holdMs }: Planned,
   isFirst: boolean,
-  { layout, random }: Cast,
+  { layout, random }: PlanContext,
 ): readonly Planned[] {
   const site: readonly string[] = oneOf(Object.values(TWO_SITES), random);
   const nodes = [oneOf(site, random)];

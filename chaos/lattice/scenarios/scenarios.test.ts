@@ -1,5 +1,5 @@
+import type { FaultSpec } from '../../core/fault-spec.ts';
 import { endOf, roundsOf, Schedule } from '../../core/nemesis/schedule.ts';
-import type { FaultSpec } from '../../faults/registry.ts';
 import { DIALECT } from '../dialect.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
@@ -88,5 +88,5 @@ describe('the schedule of a scenario', () => {
 
 /** How many others a partition keeps apart from this node. */
 function keptApart(spec: FaultSpec, node: string): number {
-  return spec.kind === 'partition' ? (spec.grudges[node]?.length ?? 0) : 0;
+  return spec.grudges?.[node]?.length ?? 0;
 }

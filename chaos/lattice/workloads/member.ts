@@ -1,8 +1,8 @@
 /** A node, and the lab's client for it. */
 import type { NodeClient } from '../cluster/client.ts';
-import type { ClusterNode } from '../../core/cluster.ts';
+import type { LatticeNode } from '../cluster/cluster.ts';
 
 export interface Member {
-  readonly node: ClusterNode;
+  readonly node: LatticeNode;
   readonly client: NodeClient;
 }

@@ -8,7 +8,6 @@
 import { FACT_PREFIX } from '../keys.ts';
 import { poll } from '../../core/util/poll.ts';
 import { oneOf } from '../../core/util/seeded.ts';
-import { kindOf } from '../../faults/registry.ts';
 import { Loops } from './workload.ts';
 import type { Member } from './member.ts';
 import type { WriteOptions } from './recorder.ts';
@@ -62,7 +61,7 @@ export class UniqueFacts {
     this.#loops = new Loops(modules.time);
     for (const { node } of modules.members) this.#factsByWriter.set(node.name, []);
     modules.history.listen((op) => {
-      if (FAULT.is(op) && op.value.phase === 'begun' && kindOf(op.value.spec).destroysState === true)
+      if (FAULT.is(op) && op.value.phase === 'begun' && op.value.destroysState)
         for (const node of op.value.nodes) this.#destroyedAt.set(node, modules.history.now());
     });
   }

@@ -35,5 +35,5 @@ export interface Asked {
   endpoint(role?: string): { readonly host: string; readonly port: number };
   /** whether the port is open, as seen from inside the node. @param role absent: the port for clients */
   listens(role?: string): Promise<boolean>;
-  execute(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
+  exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
 }

@@ -36,10 +36,10 @@ type Manner = 'honest' | 'answers from a cache' | 'acknowledges and forgets' | '
 async function serving(server: net.Server, name = 'a'): Promise<Server> {
   await once(server.listen(0, '127.0.0.1').unref(), 'listening');
   const { port } = server.address() as net.AddressInfo;
-  const execute = (): never => {
+  const exec = (): never => {
     throw new Error('no container');
   };
-  return { name, isUp: true, endpoint: () => ({ host: '127.0.0.1', port }), execute, listens: execute };
+  return { name, isUp: true, endpoint: () => ({ host: '127.0.0.1', port }), exec, listens: exec };
 }
 
 function storeOf(values: Map<string, string>, manner: Manner): http.Server {
@@ -233,8 +233,8 @@ describe('a probe', () => {
     const adapter = adapterOf(
       Operations.parse({ read: { command, value: '', missing: '' }, write: { command, ...patterns } }),
     );
-    const execute: Server['execute'] = async ([output = '']) => ({ exitCode: 0, output });
-    const call = { node: { name: 'a', execute } as Server, key: 'k', variables: {}, signal: NEVER };
+    const exec: Server['exec'] = async ([output = '']) => ({ exitCode: 0, output });
+    const call = { node: { name: 'a', exec } as Server, key: 'k', variables: {}, signal: NEVER };
     expect(await adapter.write(call, 'OK')).toBe(true);
     expect(await adapter.write(call, 'READONLY')).toBe(false);
   });

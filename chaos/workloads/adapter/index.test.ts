@@ -1,4 +1,5 @@
 import { checked } from '../../../test/support/lab/adapter-history.ts';
+import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
 import type { Claims } from '../../core/history/properties.ts';
 import type { Op } from '../../core/history/op.ts';
@@ -36,7 +37,7 @@ function final(node: string, more: Partial<Readback> = {}): Line {
 
 function healed(at: number): Line {
   return {
-    ...FAULT.op({ id: 0, phase: 'lifted', spec: { kind: 'kill', nodes: ['b'] }, nodes: ['b'] }),
+    ...FAULT.op({ id: 0, phase: 'lifted', ...faultFacts({ kind: 'kill', nodes: ['b'] }) }),
     time: at,
   };
 }

@@ -1,6 +1,6 @@
 /** Adversaries that lie about signed commits and acknowledgements (ADR 30, 33). */
+import type { RealNode } from '../../../chaos/lattice/cluster/open.ts';
 import type { ProofDocument } from '../../../node/protocol/state/proof/proof-document.ts';
-import type { LabNode } from '../../../chaos/backends/lab-node.ts';
 import type { Adversary } from './adversary.ts';
 import { Harm, HONEST, LIARS, STATE, Unproven, type Arena } from './arena.ts';
 
@@ -83,7 +83,7 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
       await arena.untilCounted(HONEST + 1);
       await away.stop();
       for (const key of MISSED) await arena.put(author, key);
-      const countOn = async (node: LabNode): Promise<number> =>
+      const countOn = async (node: RealNode): Promise<number> =>
         (await Promise.all(MISSED.map((key) => has(arena, node, key)))).filter(Boolean).length;
       await arena.until('the liar has all commits', async () => (await countOn(liar)) === MISSED.length);
       await Promise.all([author.freeze(), witness.freeze()]);
@@ -156,6 +156,6 @@ async function demandEverywhere(arena: Arena, keys: readonly string[]): Promise<
     for (const key of keys) await arena.demand(`${node.name} gets ${key}`, () => has(arena, node, key));
 }
 
-async function has(arena: Arena, node: LabNode, key: string): Promise<boolean> {
+async function has(arena: Arena, node: RealNode, key: string): Promise<boolean> {
   return (await arena.get(node, key)).status === 200;
 }

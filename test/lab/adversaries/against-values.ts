@@ -1,6 +1,6 @@
 /** Adversaries that want values to vanish, or deleted ones to come back. */
 import type { Edit } from '../../../chaos/lattice/byzantine/edits.ts';
-import type { LabNode } from '../../../chaos/backends/lab-node.ts';
+import type { RealNode } from '../../../chaos/lattice/cluster/open.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
 
@@ -91,7 +91,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
       await arena.until('the tombstone is collected', isCollected, COLLECTED_MS);
       const cpuMs = await first.cpuMs();
       await arena.joinLiar('invents-authors');
-      const isFlooded = async (node: LabNode): Promise<boolean> =>
+      const isFlooded = async (node: RealNode): Promise<boolean> =>
         Number((await arena.ask(node, 'GET', STATE)).body['state_size']) > INVENTED_AUTHORS;
       for (const node of arena.honest)
         await arena.until('all authors are there', () => isFlooded(node), FLOOD_MS);
@@ -108,7 +108,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
 ];
 
 /** Waits until the node reports the lie, and checks that it keeps its values. */
-function untilDisputed(arena: Arena, node: LabNode): Promise<void> {
+function untilDisputed(arena: Arena, node: RealNode): Promise<void> {
   return arena.until(`${node.name} reports the lie`, async () => {
     await arena.demandAllValues(node);
     return (await arena.metric(node, 'aethel_disputed_values_total')) > 0;

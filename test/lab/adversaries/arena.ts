@@ -3,10 +3,10 @@ import axios from 'axios';
 import type { LieName } from '../../../sim/lies/table.ts';
 import { StatusResponse } from '../../../node/http/schemas.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
-import type { ContainerSite } from '../../../chaos/lattice/cluster/containers/cluster.ts';
-import type { LabNode } from '../../../chaos/backends/lab-node.ts';
-import type { ProcessSite } from '../../../chaos/lattice/cluster/processes/cluster.ts';
+import type { ContainerCluster } from '../../../chaos/lattice/cluster/containers/cluster.ts';
+import type { ProcessCluster } from '../../../chaos/lattice/cluster/processes/cluster.ts';
 import type { Guest } from '../../../chaos/lattice/cluster/cluster.ts';
+import type { RealNode } from '../../../chaos/lattice/cluster/open.ts';
 import { TRIAL_KEYS } from '../../../chaos/lattice/cluster/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
@@ -41,11 +41,11 @@ export class Unproven extends Error {}
 type Claim = () => Promise<boolean>;
 
 export class Arena {
-  readonly honest: readonly [LabNode, LabNode, LabNode];
-  readonly #site: ContainerSite | ProcessSite;
+  readonly honest: readonly [RealNode, RealNode, RealNode];
+  readonly #site: ContainerCluster | ProcessCluster;
   readonly #operator: Operator | null;
 
-  constructor(site: ContainerSite | ProcessSite, operator: Operator | null) {
+  constructor(site: ContainerCluster | ProcessCluster, operator: Operator | null) {
     const [first, second, third] = site.nodes;
     if (!first || !second || !third) throw new RangeError(`an arena has ${HONEST} nodes`);
     this.honest = [first, second, third];
@@ -63,7 +63,7 @@ export class Arena {
   }
 
   /** One more node starts, and an operator admits it. @param guest default: an honest node */
-  async join(guest?: Guest): Promise<LabNode> {
+  async join(guest?: Guest): Promise<RealNode> {
     const node = await this.#site.grow(guest);
     await this.#admit([node]);
     return node;
@@ -74,7 +74,7 @@ export class Arena {
    *
    * @param links how many members it must reach before it sends records; a forgery reaches nobody who links later
    */
-  async joinLiar(lie: LieName, links = 1): Promise<LabNode> {
+  async joinLiar(lie: LieName, links = 1): Promise<RealNode> {
     const env = { AETHEL_LIES: lie, AETHEL_LIE_LINKS: String(links) };
     const liar = await this.join({ program: 'chaos/lattice/byzantine/node.ts', env });
     await this.untilLogged(liar, ` the lie ${lie}`);
@@ -97,7 +97,7 @@ export class Arena {
     }
   }
 
-  async ask(node: LabNode, method: string, path: string, data?: unknown): Promise<Answer> {
+  async ask(node: RealNode, method: string, path: string, data?: unknown): Promise<Answer> {
     const { apiToken } = this.#site;
     const asked = axios.request<Answer['body']>({
       url: `${node.url}${path}`,
@@ -115,25 +115,25 @@ export class Arena {
     return { status: response.status, body: response.data };
   }
 
-  get(node: LabNode, key: string): Promise<Answer> {
+  get(node: RealNode, key: string): Promise<Answer> {
     return this.ask(node, 'GET', pathOf(key));
   }
 
   /** @param w as in the query of a write */
-  put(node: LabNode, key: string, w = '1'): Promise<Answer> {
+  put(node: RealNode, key: string, w = '1'): Promise<Answer> {
     return this.ask(node, 'PUT', `${pathOf(key)}?w=${w}&timeout_ms=2000`, { value: key });
   }
 
-  delete(node: LabNode, key: string, w = '1'): Promise<Answer> {
+  delete(node: RealNode, key: string, w = '1'): Promise<Answer> {
     return this.ask(node, 'DELETE', `${pathOf(key)}?w=${w}&timeout_ms=${STEP_MS / 2}`);
   }
 
-  async status(node: LabNode): Promise<StatusResponse> {
+  async status(node: RealNode): Promise<StatusResponse> {
     return StatusResponse.parse((await this.ask(node, 'GET', '/api/lattice/p2p/status')).body);
   }
 
   /** The sum of a metric over its labels; 0 if the node does not have it yet. */
-  async metric(node: LabNode, name: string): Promise<number> {
+  async metric(node: RealNode, name: string): Promise<number> {
     const text: unknown = (await this.ask(node, 'GET', '/metrics')).body;
     const found = String(text).matchAll(new RegExp(`^${name}(?:\\{.*\\})? (\\S+)`, 'gm'));
     return [...found].reduce((sum, [, value]) => sum + Number(value), 0);
@@ -150,7 +150,7 @@ export class Arena {
     if (!(await this.#comesTrue(claim, budgetMs))) throw new Unproven(`never seen: ${what}`);
   }
 
-  untilLogged(node: LabNode, words: string): Promise<void> {
+  untilLogged(node: RealNode, words: string): Promise<void> {
     return this.until(`${node.name} logs "${words}"`, async () => (await node.logs()).includes(words));
   }
 
@@ -174,7 +174,7 @@ export class Arena {
   }
 
   /** @throws Harm */
-  async demandAllValues(node: LabNode): Promise<void> {
+  async demandAllValues(node: RealNode): Promise<void> {
     let listed: typeof ENTRIES = [];
     await this.demand(`${node.name} serves reads`, async () => {
       const { status, body } = await this.ask(
@@ -215,26 +215,26 @@ export class Arena {
     return (await poll(async () => ((await claim()) ? true : null), options)) !== null;
   }
 
-  async #admit(nodes: readonly LabNode[]): Promise<void> {
+  async #admit(nodes: readonly RealNode[]): Promise<void> {
     if (this.#operator === null) return;
     const ids = await Promise.all(nodes.map(async (node) => (await this.status(node)).peer_id));
     await this.#operator.say('admit', ids, this.honest[0].url, this.#site.apiToken);
   }
 }
 
-export async function restart(node: LabNode): Promise<void> {
+export async function restart(node: RealNode): Promise<void> {
   await node.kill();
   await node.start();
 }
 
 /** Checks CPU time, which unlike wall time does not depend on the machine's load. @param cpuMs before the flood */
-export async function demandCheap(node: LabNode, cpuMs: number): Promise<void> {
+export async function demandCheap(node: RealNode, cpuMs: number): Promise<void> {
   const usedMs = Math.round((await node.cpuMs()) - cpuMs);
   if (usedMs > FLOOD_CPU_MS_MAX) throw new Harm(`the flood cost ${node.name} ${usedMs} ms of processor time`);
 }
 
 /** Stops the node, copies its state directory and restarts it. The copy must be small enough for a command line. */
-export async function copyOf(node: LabNode): Promise<string> {
+export async function copyOf(node: RealNode): Promise<string> {
   await node.stop();
   const copy = await node.onState('tar czf - . | base64');
   await node.start();
@@ -242,7 +242,7 @@ export async function copyOf(node: LabNode): Promise<string> {
 }
 
 /** Stops the node and replaces its state directory. @param copy null: leaves the directory empty */
-export async function replaceState(node: LabNode, copy: string | null): Promise<void> {
+export async function replaceState(node: RealNode, copy: string | null): Promise<void> {
   await node.stop();
   await node.onState('find . -mindepth 1 -delete');
   if (copy !== null) await node.onState(`base64 -d <<< '${copy}' | tar xzf -`);

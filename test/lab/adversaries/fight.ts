@@ -3,7 +3,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { NodeStartError, type Backend } from '../../../chaos/core/cluster.ts';
 import { newRunId } from '../../../chaos/core/run/run-directory.ts';
-import { openSite } from '../../../chaos/backends/open.ts';
+import { openCluster } from '../../../chaos/lattice/cluster/open.ts';
 import type { Build } from '../../../chaos/lattice/target.ts';
 import type { Adversary } from './adversary.ts';
 import { Arena, Harm, HONEST } from './arena.ts';
@@ -18,7 +18,7 @@ export async function fight(adversary: Adversary, backend: Backend, build: Build
   const operator = adversary.hasOperator === true ? new Operator() : null;
   const env = (await operator?.init()) ?? {};
   const [runId, prepare] = [newRunId(), { clocks: false, guests: true }];
-  const site = await openSite(backend, { ...build, runId, nodes: HONEST, env, prepare });
+  const site = await openCluster(backend, { ...build, runId, nodes: HONEST, env, prepare });
   const arena = new Arena(site, operator);
   try {
     await arena.fill();

@@ -1,6 +1,4 @@
 /** A target of one node that needs no container engine. */
-import { FULLY_EQUIPPED } from '../../../chaos/lattice/cluster/cluster.ts';
-import { breakable } from '../../../chaos/lattice/cluster/open.ts';
 import { scheduled } from '../../../chaos/core/scenario/scheduled.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
 import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts';
@@ -53,9 +51,9 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     ask: async () => null,
     logs: async () => log,
   };
-  return breakable({
+  return {
     backend: 'containers',
-    equipment: FULLY_EQUIPPED,
+    portRoles: ['http'],
     target,
     nodes: [node],
     servers: [node],
@@ -66,5 +64,5 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     requireRunning: async () => undefined,
     flushDisks: async () => undefined,
     close: async () => ({ leftovers: [], removed: 0 }),
-  } as unknown as TargetCluster);
+  } as unknown as TargetCluster;
 }

@@ -1,11 +1,12 @@
 /** Made-up histories for the tests of the checkers, told step by step: as they should be, and then spoiled. */
+import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 import type { SyncMode } from '../../../node/protocol/events.ts';
-import type { FaultSpec } from '../../../chaos/faults/registry.ts';
 import type { Op, OpOf } from '../../../chaos/core/history/op.ts';
 import type { CallOf } from '../../../chaos/core/history/call.ts';
 import { LAB, FAULT } from '../../../chaos/core/history/events.ts';
 import { OBSERVED } from '../../../chaos/lattice/observations.ts';
 import { STORE } from '../../../chaos/lattice/workloads/calls.ts';
+import { faultFacts } from './fault-facts.ts';
 
 export const NODES = ['a', 'b', 'c'];
 const ANSWER_MS = 5;
@@ -65,7 +66,7 @@ export class Story {
   fault(spec: FaultSpec, at: number, liftedAt: number, nodes: readonly string[] = []): void {
     const id = this.#faults++;
     const phase = (phaseOf: OpOf<typeof FAULT>['value']['phase'], time: number): void =>
-      void this.lines.push({ ...FAULT.op({ id, phase: phaseOf, spec, nodes }), time: time });
+      void this.lines.push({ ...FAULT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time: time });
     phase('begun', at);
     phase('complete', at + 50);
     phase('lifted', liftedAt);

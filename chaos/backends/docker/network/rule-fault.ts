@@ -2,6 +2,8 @@
  * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. The evidence is the table
  * as read back, the kernel's counters, and the matrix of probes before, during and after.
  */
+import type { OnPorts } from '../../../core/fault-spec.ts';
+import { coversPort } from '../../../core/fault-spec.ts';
 import { evidenceOf } from '../../../core/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../../core/fault.ts';
 import { poll } from '../../../core/util/poll.ts';
@@ -10,23 +12,13 @@ import type { NetworkRules, RuledNode, Standing } from '../network-rules.ts';
 import { ruleCountOf } from '../nft.ts';
 import type { Block, Pair } from '../nft.ts';
 import type { Port } from '../../../core/util/port.ts';
-import type { ContainerWay } from '../../../faults/kind.ts';
-import { coversPort } from '../../../faults/schema.ts';
-import type { OnPorts } from '../../../faults/schema.ts';
-import { OWN_TRAFFIC } from './rule-plan.ts';
-import type { Counted, Ruling } from './rule-plan.ts';
+import { OWN_TRAFFIC } from '../../matrix.ts';
+import type { Counted, RulePlan } from './rule-plan.ts';
 
-/** Implements a kind of fault with nftables rules. */
-export function byRules<Spec>(
-  way: Pick<Required<ContainerWay<Spec>>, 'by' | 'rules'> & Pick<ContainerWay<Spec>, 'anyProject' | 'tries'>,
-): ContainerWay<Spec> {
-  return { ...way, make: (spec, site) => new RuleFault(way.rules(spec, site.equipment), site.rules) };
-}
-
-class RuleFault implements Fault {
+export class RuleFault implements Fault {
   readonly name: string;
   readonly means: string;
-  readonly #ruling: Ruling;
+  readonly #plan: RulePlan;
   readonly #rules: NetworkRules;
   #before: readonly Check[] = [];
   /** the nodes or pairs whose own traffic was counted, before any probe of the lab; null: not checked yet */
@@ -37,10 +29,10 @@ class RuleFault implements Fault {
   /** the counts at the last check, kept because deleting a table deletes its counters */
   #last = { count: 0, bytes: 0 };
 
-  constructor(ruling: Ruling, rules: NetworkRules) {
-    this.name = ruling.kind;
-    this.means = `nftables: ${ruling.means}, on a lease that the kernel ends`;
-    this.#ruling = ruling;
+  constructor(plan: RulePlan, rules: NetworkRules) {
+    this.name = plan.kind;
+    this.means = `nftables: ${plan.means}, on a lease that the kernel ends`;
+    this.#plan = plan;
     this.#rules = rules;
   }
 
@@ -48,33 +40,33 @@ class RuleFault implements Fault {
     await this.#rules.awaitRestarts();
     this.#before = await this.#look('before', options);
     this.#lives = new Lives(this.#rules.running.filter(({ state }) => state === 'running'));
-    return this.#rules.enforce(this.#ruling);
+    return this.#rules.enforce(this.#plan);
   }
 
   async lift(): Promise<number> {
-    return this.#rules.withdraw(this.#ruling);
+    return this.#rules.withdraw(this.#plan);
   }
 
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
     // Count before probing, or the lab's own packets would pass for the project's.
     this.#ownTraffic ??= await this.#checkOwnTraffic();
-    let standings = await this.#rules.read(this.#ruling);
+    let standings = await this.#rules.read(this.#plan);
     const checks: Check[] = [
       ...this.#before,
       ...this.#ownTraffic,
       ...standings.map(inForce),
-      ...this.#rules.historyOf(this.#ruling),
+      ...this.#rules.historyOf(this.#plan),
     ];
     if (standings.length === 0)
       checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
     let counted = this.#counted(standings);
     this.#own ??= new Set(counted.filter(({ holds }) => holds).map(keyOf));
     const own = this.#own;
-    checks.push(...((await this.#ruling.measured?.(this.#rules, standings)) ?? []));
+    checks.push(...((await this.#plan.measured?.(this.#rules, standings)) ?? []));
     if (counted.some(({ holds }) => !holds)) {
       // Nodes may send nothing over an idle lung for ten seconds, and nodes that were down send little.
       await this.#dial(counted);
-      standings = await this.#rules.read(this.#ruling);
+      standings = await this.#rules.read(this.#plan);
       counted = this.#counted(standings);
     }
     for (const check of counted) {
@@ -94,7 +86,7 @@ class RuleFault implements Fault {
     await this.#rules.awaitRestarts();
     const checks: Check[] = [
       { claim: 'no namespace has the rules any more', holds: true },
-      ...((await this.#ruling.healed?.(this.#rules)) ?? []),
+      ...((await this.#plan.healed?.(this.#rules)) ?? []),
     ];
     checks.push(...(await this.#look('after', options)));
     return evidenceOf(checks, this.#last);
@@ -102,16 +94,16 @@ class RuleFault implements Fault {
 
   /** The lab's probes may stand in only if the ports may be idle, or if other faults have silenced all links. */
   async #checkOwnTraffic(): Promise<readonly Check[]> {
-    const [ruling, rules] = [this.#ruling, this.#rules];
-    const { traffic } = ruling;
+    const [plan, rules] = [this.#plan, this.#rules];
+    const { traffic } = plan;
     if (traffic === undefined) return [];
     const count = async (): Promise<number | 'excused' | null> => {
-      const standings = await rules.read(ruling);
+      const standings = await rules.read(plan);
       const hits = standings.reduce((sum, standing) => sum + traffic.hitsAt(standing), 0);
       if (hits > 0) return hits;
       const awake = rules.running.filter((node) => node.state === 'running' && this.#lives.continues(node));
       const isDue = awake.some((a) =>
-        awake.some((b) => a !== b && traffic.isBetween(a, b) && !rules.wasCutByAnother(ruling, a, b)),
+        awake.some((b) => a !== b && traffic.isBetween(a, b) && !rules.wasCutByAnother(plan, a, b)),
       );
       return isDue || this.#counted(standings).length === 0 ? null : 'excused';
     };
@@ -122,12 +114,12 @@ class RuleFault implements Fault {
   }
 
   #counted(standings: readonly Standing[]): readonly Counted[] {
-    return this.#ruling.counted?.(this.#rules, standings) ?? [];
+    return this.#plan.counted?.(this.#rules, standings) ?? [];
   }
 
   async #dial(counted: readonly Counted[]): Promise<void> {
     const quiet = counted.filter(({ holds }) => !holds).flatMap(({ of }) => of);
-    for (let i = 0; i < (this.#ruling.dials ?? 0); i += 1) await this.#rules.dial(quiet);
+    for (let i = 0; i < (this.#plan.dials ?? 0); i += 1) await this.#rules.dial(quiet);
   }
 
   async #look(when: 'before' | 'during' | 'after', { probes }: EvidenceOptions): Promise<readonly Check[]> {
@@ -145,10 +137,6 @@ export function portsOf(spec: OnPorts, ...nodes: readonly RuledNode[]): readonly
 export function isBusy(spec: OnPorts, a: RuledNode, b: RuledNode): boolean {
   const isIdle = spec.ports?.every((role) => a.idlePorts?.includes(role) === true) ?? false;
   return !isIdle && addressesOf(a, b).length > 0;
-}
-
-export function portsInWords({ ports }: OnPorts): string {
-  return ports === undefined ? 'all ports' : `the ports ${ports.join(' and ')}`;
 }
 
 /** The address and port pairs that match traffic between this node and the others. */

@@ -3,11 +3,9 @@ import type { Check } from '../../../core/fault.ts';
 import type { Demand, NetworkRules, RuledNode, Standing } from '../network-rules.ts';
 
 /** What a fault demands of the namespaces, and how it is proven beyond the rules themselves. */
-export interface Ruling extends Demand {
+export interface RulePlan extends Demand {
   readonly kind: string;
   readonly means: string;
-  /** @returns why it is impossible between these nodes */
-  whyNot?(running: readonly RuledNode[]): string | null;
   /** Absent if the fault need not hit any traffic. */
   readonly traffic?: Traffic;
   /** Checks of the kernel's and the proxies' counters. */
@@ -18,9 +16,6 @@ export interface Ruling extends Demand {
   /** further checks after the fault is lifted */
   healed?(rules: NetworkRules): Promise<readonly Check[]>;
 }
-
-/** How long to wait for the project's own packets. A node that has given up on a peer dials only every few seconds. */
-export const OWN_TRAFFIC = { everyMs: 250, budgetMs: 5_000 };
 
 /** A fault that hits none of the project's own packets proves nothing about the project. */
 interface Traffic {

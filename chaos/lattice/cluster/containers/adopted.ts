@@ -9,7 +9,7 @@ import { allOrFirstError } from '../../../core/util/settle.ts';
 import { LATTICE_SERVICE } from '../ports.ts';
 import { connectEngine, executeIn, PROJECT_LABEL, SERVICE_LABEL } from '../../../backends/docker/engine.ts';
 import { FAULTS_IMAGE, inspectImage } from '../../../backends/docker/image.ts';
-import { ContainerSite } from './cluster.ts';
+import { ContainerCluster } from './cluster.ts';
 
 export interface ComposeClusterOptions {
   /**
@@ -33,7 +33,7 @@ const LOOK_EVERY_MS = 500;
 const NODES_MIN = 2;
 
 /** Waits until the replicas exist and their number is stable. Throws BackendUnavailableError if that takes too long. */
-export async function adoptComposeCluster(options: ComposeClusterOptions): Promise<ContainerSite> {
+export async function adoptComposeCluster(options: ComposeClusterOptions): Promise<ContainerCluster> {
   const engine = await connectEngine();
   if ((await inspectImage(engine, FAULTS_IMAGE)) === null)
     throw new BackendUnavailableError(
@@ -59,7 +59,12 @@ export async function adoptComposeCluster(options: ComposeClusterOptions): Promi
     );
   const token = await executeIn(engine.container.getById(found[0] ?? ''), TELL_TOKEN);
   const apiToken = token === '' ? null : token;
-  const cluster = new AdoptedSite(engine, { runId: options.runId, nodes: found.length }, apiToken, project);
+  const cluster = new AdoptedCluster(
+    engine,
+    { runId: options.runId, nodes: found.length },
+    apiToken,
+    project,
+  );
   try {
     await cluster.open();
   } catch (error) {
@@ -93,7 +98,7 @@ async function replicasOf(engine: ContainerRuntimeClient, project: string): Prom
   return (await engine.container.dockerode.listContainers({ filters: { label } })).map(({ Id }) => Id);
 }
 
-class AdoptedSite extends ContainerSite {
+class AdoptedCluster extends ContainerCluster {
   override readonly isAdopted = true;
 
   override async open(): Promise<void> {

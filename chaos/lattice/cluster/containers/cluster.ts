@@ -7,15 +7,13 @@ import { Wait } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { parse } from 'yaml';
 import { NodeStartError } from '../../../core/cluster.ts';
-import type { ClusterOptions } from '../../../core/cluster.ts';
+import type { Capability } from '../../../core/cluster.ts';
 import { FaultError } from '../../../core/fault.ts';
 import { BadFileError } from '../../../core/util/files.ts';
 import { Serial } from '../../../core/util/serial.ts';
 import { allOrFirstError } from '../../../core/util/settle.ts';
-import { clockEnvironment } from '../../../backends/lab-node.ts';
-import { LATTICE_SERVICE } from '../ports.ts';
-import { FULLY_EQUIPPED } from '../cluster.ts';
-import type { Equipment, Guest, KeyStep, Site } from '../cluster.ts';
+import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
+import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import { cloneContainer } from '../../../backends/docker/clone.ts';
 import type { Changes } from '../../../backends/docker/clone.ts';
 import { ComposeCluster } from '../../../backends/docker/cluster.ts';
@@ -31,8 +29,10 @@ import {
   nodeImageOf,
   requireOtherImage,
 } from '../../../backends/docker/image.ts';
-import { LatticeNode, STATE_ROOT } from './node.ts';
-import { CLOCK_LIBRARY, CLOCKS_DIRECTORY, lendClocks } from '../../../backends/docker/lend-clocks.ts';
+import { LatticeContainer, STATE_ROOT } from './node.ts';
+import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from '../../../backends/docker/lend-clocks.ts';
+import type { NetworkHooks } from '../../../backends/docker/network/network.ts';
+import { firstBytes } from './first-byte.ts';
 
 /** Larger clusters grow in waves. When fifty nodes started together on a busy machine, one did not answer in time. */
 const AT_ONCE_MAX = 20;
@@ -45,7 +45,7 @@ const STATE_VOLUME = 'state';
 const GUEST_SOURCE = '/source';
 
 /** @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
-export async function startContainerCluster(options: ClusterOptions): Promise<ContainerSite> {
+export async function startContainerCluster(options: LatticeOptions): Promise<ContainerCluster> {
   const { prepare, checkout, signal, progress = () => undefined } = options;
   const engine = await connectEngine();
   await ensureFaultsImage(engine, progress, signal);
@@ -54,7 +54,7 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   if (prepare?.guests === true) await ensureGuestImage(engine, progress, signal, checkout);
 
   signal?.throwIfAborted();
-  const cluster = new ContainerSite(engine, options, randomBytes(24).toString('base64url'));
+  const cluster = new ContainerCluster(engine, options, randomBytes(24).toString('base64url'));
   const giveUp = (): void => cluster.nodes.forEach((node) => void node.abandon());
   signal?.addEventListener('abort', giveUp);
   try {
@@ -72,12 +72,13 @@ export async function startContainerCluster(options: ClusterOptions): Promise<Co
   }
 }
 
-export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
+export class ContainerCluster extends ComposeCluster<LatticeContainer> implements LatticeCluster {
   readonly apiToken: string | null;
+  readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly isAdopted: boolean = false;
   /** the image under test */
   readonly image: string;
-  readonly #options: ClusterOptions;
+  readonly #options: LatticeOptions;
   #localImages: ReadonlySet<string> = new Set();
   /** a replica as compose made it */
   #template: Inspection | null = null;
@@ -88,7 +89,7 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
 
   constructor(
     engine: ContainerRuntimeClient,
-    options: ClusterOptions,
+    options: LatticeOptions,
     apiToken: string | null,
     project?: string,
   ) {
@@ -98,16 +99,18 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
     this.#options = options;
   }
 
-  get equipment(): Equipment {
-    const { prepare } = this.#options;
-    const clocks =
-      prepare?.clocks === true ? null : 'the cluster was opened without separate clocks for the nodes';
-    return {
-      ...FULLY_EQUIPPED,
-      lacks: { clocks, disks: this.disks.lack },
-      hasImage: (name) => this.#localImages.has(name),
-      isForeign: this.isAdopted,
-    };
+  override lacks(capability: Capability): string | null {
+    if (capability === 'clock' && this.#options.prepare?.clocks !== true)
+      return 'the cluster was opened without separate clocks for the nodes';
+    const needsOwnNodes = capability === 'hog' || capability === 'startElsewhere';
+    return needsOwnNodes && this.isAdopted
+      ? 'it needs a lattice that the lab has started'
+      : super.lacks(capability);
+  }
+
+  /** Whether the engine had this image when the cluster started. */
+  hasImage(name: string): boolean {
+    return this.#localImages.has(name);
   }
 
   async open(): Promise<void> {
@@ -152,7 +155,7 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
   }
 
   /** Starts one more node, with the next name and an empty state. @param guest default: a normal node */
-  async grow(guest?: Guest): Promise<LatticeNode> {
+  async grow(guest?: Guest): Promise<LatticeContainer> {
     const node = await this.#adding.run(() => this.#add(guest));
     await node.start();
     return node;
@@ -176,7 +179,11 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
     return output;
   }
 
-  protected nodesOf(replicas: readonly Replica[]): LatticeNode[] {
+  protected override networkHooks(): NetworkHooks {
+    return this.isAdopted ? {} : { measureDelay: (spec) => firstBytes(spec, this.nodes) };
+  }
+
+  protected nodesOf(replicas: readonly Replica[]): LatticeContainer[] {
     return replicas
       .filter(({ serviceName }) => serviceName === LATTICE_SERVICE)
       .map(({ id, number }) => this.#nodeOf(id, number, this.#options.died));
@@ -186,9 +193,9 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
     return `${this.project}-clocks`;
   }
 
-  #nodeOf(id: string, number: number, died: ClusterOptions['died']): LatticeNode {
+  #nodeOf(id: string, number: number, died: LatticeOptions['died']): LatticeContainer {
     const onDeath = died ?? (() => undefined);
-    return new LatticeNode(this, { id, name: `node${number}`, serviceName: LATTICE_SERVICE, onDeath });
+    return new LatticeContainer(this, { id, name: `node${number}`, serviceName: LATTICE_SERVICE, onDeath });
   }
 
   /** All that the lab adds to the compose file: its labels, earlier health checks, and what the caller asked for. */
@@ -210,13 +217,12 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
   }
 
   /** Gives a node that has not run yet what differs between replicas. Most runs need nothing. */
-  async #prepare(node: LatticeNode): Promise<void> {
+  async #prepare(node: LatticeContainer): Promise<void> {
     const { zones, prepare } = this.#options;
     const zone = zones?.[this.nodes.indexOf(node)];
-    const clock = `${CLOCKS_DIRECTORY}/${node.name}`;
     const env = {
       ...(zone !== undefined && { AETHEL_ZONE: zone }),
-      ...(prepare?.clocks === true && clockEnvironment(CLOCK_LIBRARY, clock)),
+      ...(prepare?.clocks === true && clockEnvironment(node.name)),
     };
     // A fault of the shared disk would hit all replicas. So that it can spare some, each gets a disk of its own.
     const own = prepare?.disks === undefined || this.#sharedDisk !== null ? null : await this.disks.create();
@@ -228,7 +234,7 @@ export class ContainerSite extends ComposeCluster<LatticeNode> implements Site {
     if (Object.keys({ ...env, ...volumes }).length > 0) await node.recreate({ env, volumes });
   }
 
-  async #add({ program, env = {} }: Partial<Guest> = {}): Promise<LatticeNode> {
+  async #add({ program, env = {} }: Partial<Guest> = {}): Promise<LatticeContainer> {
     assert(this.#template !== null, 'compose scales the nodes of an adopted project');
     assert(program === undefined || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
     const number = this.nodes.length + 1;

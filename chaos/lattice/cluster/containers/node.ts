@@ -1,26 +1,25 @@
 /** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
-import { endOfLog, NodeStartError } from '../../../core/cluster.ts';
-import type { Death, StartReport, StopReport } from '../../../core/cluster.ts';
+import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../../core/cluster.ts';
+import type { Answer, Death, FreezeHow, Hogs, StopReport } from '../../../core/cluster.ts';
 import { FaultError } from '../../../core/fault.ts';
 import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
 import { isCrash } from '../../../backends/crash.ts';
-import { HOG_SECONDS_MAX } from '../../../backends/lab-node.ts';
-import type { Answer, Hogs, EquippedNode } from '../../../backends/lab-node.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
 import { labelsOf } from '../../../backends/docker/engine.ts';
 import type { Container } from '../../../backends/docker/engine.ts';
 import { FAULTS_IMAGE } from '../../../backends/docker/image.ts';
-import { CLOCKS_DIRECTORY } from '../../../backends/docker/lend-clocks.ts';
+import { fakedClock } from '../../../backends/docker/lend-clocks.ts';
 import { ContainerNode } from '../../../backends/docker/node.ts';
 import type { NodeModules, NodeOptions } from '../../../backends/docker/node.ts';
+import type { LatticeNode, StartReport } from '../cluster.ts';
 
 /** Where docker-compose.yml mounts the volume that the replicas share. */
 export const STATE_ROOT = '/var/lib/aethel';
 
 export interface LatticeModules extends NodeModules {
   readonly apiToken: string | null;
-  readonly nodes: readonly LatticeNode[];
+  readonly nodes: readonly LatticeContainer[];
   /** The lab runs in the nodes' network, and their containers are somebody else's. */
   readonly isAdopted: boolean;
 }
@@ -31,8 +30,9 @@ const ABANDONED = 'it was given up';
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
 
-export class LatticeNode extends ContainerNode implements EquippedNode {
+export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly idlePorts = IDLE_PORTS;
+  readonly clock = fakedClock(this, () => timeOf({ url: this.url, apiToken: this.#lattice.apiToken }));
   readonly #lattice: LatticeModules;
   #stateDirectory: string | null = null;
   #isPinned = false;
@@ -53,6 +53,14 @@ export class LatticeNode extends ContainerNode implements EquippedNode {
       ? { host: this.address, port: HTTP_PORT }
       : this.endpoint('http');
     return (this.#url = `http://${host}:${port}`);
+  }
+
+  override get clientRole(): string {
+    return 'http';
+  }
+
+  override get freezeMethods(): readonly FreezeHow[] {
+    return this.#lattice.isAdopted ? super.freezeMethods : ['cgroup', 'sigstop'];
   }
 
   /** Its slot is known after its first start. */
@@ -183,16 +191,7 @@ export class LatticeNode extends ContainerNode implements EquippedNode {
     };
   }
 
-  async setClock(text: string): Promise<void> {
-    const file = `${CLOCKS_DIRECTORY}/${this.name}`;
-    await this.inside(`echo '${text}' > ${file}.draft && mv ${file}.draft ${file}`);
-  }
-
-  time(): Promise<number | null> {
-    return timeOf({ url: this.url, apiToken: this.#lattice.apiToken });
-  }
-
-  tryWrite(characters: number): Promise<{ readonly taken: boolean; readonly said: string }> {
+  tryWrite(characters: number): ReturnType<typeof tryWriteTo> {
     return tryWriteTo({ url: this.url, apiToken: this.#lattice.apiToken }, characters);
   }
 

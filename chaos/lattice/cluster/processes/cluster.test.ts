@@ -5,18 +5,19 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { FaultUnsupportedError } from '../../../core/fault.ts';
 import type { Check } from '../../../core/fault.ts';
-import { breakable } from '../open.ts';
-import type { Breakable } from '../open.ts';
+import { withFaults } from '../open.ts';
 import { isolate } from '../../../core/grudges.ts';
-import type { FaultSpec } from '../../../faults/registry.ts';
-import { onLungs, type Lungs } from '../../../faults/schema.ts';
 import { startProcessCluster } from './cluster.ts';
 import { PID_SPACE } from '../../../backends/pid-space.ts';
 import { DIRECTORY_PREFIX, readRunFile } from '../../../backends/processes/run-file.ts';
-import type { ProcessSite } from './cluster.ts';
+import type { ProcessCluster } from './cluster.ts';
 import { NodeStartError } from '../../../core/cluster.ts';
 import type { Death } from '../../../core/cluster.ts';
+import type { Injector } from '../../../core/fault-kind.ts';
+import type { FaultSpec } from '../../../core/fault-spec.ts';
 import { poll } from '../../../core/util/poll.ts';
+import type { Lungs } from '../lungs.ts';
+import { onLungs } from '../lungs.ts';
 
 const FAKE = fileURLToPath(new URL('../../../../test/support/lab/fake-node.ts', import.meta.url));
 
@@ -29,7 +30,7 @@ async function text(url: string): Promise<string> {
 }
 
 describe('the process cluster', () => {
-  let cluster: ProcessSite & Breakable;
+  let cluster: ProcessCluster & Injector;
   const deaths: Death[] = [];
   beforeAll(async () => {
     const site = await startProcessCluster({
@@ -38,7 +39,7 @@ describe('the process cluster', () => {
       main: FAKE,
       died: (death) => deaths.push(death),
     });
-    cluster = breakable(site);
+    cluster = withFaults(site);
   });
   afterAll(() => cluster.close());
 

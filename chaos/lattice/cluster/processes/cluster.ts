@@ -13,16 +13,16 @@ import { promisify } from 'node:util';
 import { TcpProxy } from '../../../backends/processes/proxy.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
-import type { LabNode } from '../../../backends/lab-node.ts';
-import { FULLY_EQUIPPED } from '../cluster.ts';
-import type { Guest, KeyStep, Site } from '../cluster.ts';
+import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import { Reaper } from '../../../backends/reaper.ts';
 import { freePorts } from '../../../backends/processes/free-ports.ts';
 import { ProcessNode } from './node.ts';
 import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from '../../../backends/processes/run-file.ts';
-import type { CloseReport, ClusterOptions } from '../../../core/cluster.ts';
+import type { CloseReport, Network } from '../../../core/cluster.ts';
+import { LATTICE_PORTS } from '../ports.ts';
+import { networkOf } from './network.ts';
 
-export interface ProcessClusterOptions extends ClusterOptions {
+export interface ProcessClusterOptions extends LatticeOptions {
   /** one per node; default: free ports */
   readonly httpPorts?: readonly number[];
   /** the Node executable that runs the nodes, and its flags; default: our own, without flags */
@@ -33,26 +33,11 @@ export interface ProcessClusterOptions extends ClusterOptions {
   readonly mainEnv?: Readonly<Record<string, string>>;
 }
 
-export interface ProcessSite extends Site {
-  readonly backend: 'processes';
-  readonly nodes: readonly ProcessNode[];
-  /** state directories and logs, one sub-directory per node */
-  readonly directory: string;
-  readonly links: Links;
-  p2pPortOf(name: string): number;
-  /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
-  grow(guest?: Guest): Promise<LabNode>;
-  /** Ends the last node and forgets it. */
-  shrink(): Promise<void>;
-  /** @returns the keys by fingerprint, as the node's `key` command prints them */
-  changeKey(step: KeyStep): Promise<string>;
-}
-
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
 const MAIN = path.join(ROOT, 'node/main.ts');
 
-export async function startProcessCluster(options: ProcessClusterOptions): Promise<ProcessSite> {
-  const cluster = new LoopbackCluster(options);
+export async function startProcessCluster(options: ProcessClusterOptions): Promise<ProcessCluster> {
+  const cluster = new ProcessCluster(options);
   const giveUp = (): void => void cluster.close();
   options.signal?.addEventListener('abort', giveUp);
   try {
@@ -75,11 +60,13 @@ interface Place {
   p2pPort: number;
 }
 
-class LoopbackCluster implements ProcessSite {
+export class ProcessCluster implements LatticeCluster {
   readonly backend = 'processes';
   readonly apiToken = null;
-  readonly equipment = FULLY_EQUIPPED;
+  readonly portRoles = Object.keys(LATTICE_PORTS);
+  readonly network: Network;
   readonly runId: string;
+  /** state directories and logs, one sub-directory per node */
   readonly directory: string;
   readonly #options: ProcessClusterOptions;
   readonly #keyFile: string;
@@ -103,15 +90,12 @@ class LoopbackCluster implements ProcessSite {
       () => this.#links,
       (name) => this.#nodes.some((node) => node.name === name && node.state === 'running'),
     );
+    this.network = networkOf(this.links);
     this.#reaper = Reaper.over('processes', this.directory);
   }
 
   get nodes(): readonly ProcessNode[] {
     return this.#nodes;
-  }
-
-  p2pPortOf(name: string): number {
-    return this.#placeOf(name).p2pPort;
   }
 
   async open(): Promise<void> {
@@ -145,6 +129,7 @@ class LoopbackCluster implements ProcessSite {
     return { leftovers, removed: this.#nodes.length };
   }
 
+  /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
   async grow(guest?: Guest): Promise<ProcessNode> {
     const [httpPort, p2pPort] = await freePorts(2);
     if (httpPort === undefined || p2pPort === undefined) throw new RangeError('no ports');
@@ -153,6 +138,7 @@ class LoopbackCluster implements ProcessSite {
     return node;
   }
 
+  /** Ends the last node and forgets it. */
   async shrink(): Promise<void> {
     const node = this.#nodes.pop();
     if (node === undefined) return;
@@ -165,6 +151,7 @@ class LoopbackCluster implements ProcessSite {
     rmSync(node.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 
+  /** @returns the keys by fingerprint, as the node's `key` command prints them */
   async changeKey(step: KeyStep): Promise<string> {
     const words = [MAIN, 'key', step, '--file', this.#keyFile];
     // Run in the cluster's directory, so that a .env in the lab's working directory does not apply.
@@ -182,7 +169,7 @@ class LoopbackCluster implements ProcessSite {
       command: this.#options.command ?? [process.execPath],
       main: guest?.program === undefined ? (this.#options.main ?? MAIN) : path.join(ROOT, guest.program),
       env: () => ({ ...this.#envOf(name), ...(guest?.env ?? this.#options.mainEnv) }),
-      url: () => `http://127.0.0.1:${this.#placeOf(name).httpPort}`,
+      portOf: (role) => (role === 'http' || role === 'p2p' ? this.#placeOf(name)[`${role}Port`] : undefined),
       move: () => this.#move(name),
       onChange: () => this.#writeRunFile(),
       onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),

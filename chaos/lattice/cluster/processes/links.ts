@@ -6,8 +6,8 @@ import net from 'node:net';
 import type { Check } from '../../../core/fault.ts';
 import type { Condition, TcpProxy } from '../../../backends/processes/proxy.ts';
 import { checkMatrix } from '../../../backends/matrix.ts';
-import type { Reach } from '../../../backends/docker/sidecar.ts';
-import type { Lung } from '../cluster.ts';
+import type { Reach } from '../../../backends/matrix.ts';
+import type { Lung } from '../lungs.ts';
 
 /** The path that `from` uses to dial `to` over one lung. */
 export interface Link {

@@ -1,41 +1,36 @@
 /**
- * Network faults of the process cluster, applied as conditions on the proxies of its links. The evidence is the
+ * The capability `cut` of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
+import { OWN_TRAFFIC } from '../../../backends/matrix.ts';
 import { evidenceOf } from '../../../core/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../../core/fault.ts';
-import type { ProxyCounts } from '../../../backends/processes/proxy.ts';
+import type { Condition, ProxyCounts } from '../../../backends/processes/proxy.ts';
+import type { CutSpec, Network } from '../../../core/cluster.ts';
+import { coversPort } from '../../../core/fault-spec.ts';
+import { holdsGrudge, isMutual } from '../../../core/grudges.ts';
 import type { Demand, Link, Links } from './links.ts';
 import { IDLE_PORTS } from '../ports.ts';
 import { poll } from '../../../core/util/poll.ts';
-import { OWN_TRAFFIC } from '../../../backends/docker/network/rule-plan.ts';
-import type { Way } from '../../../faults/kind.ts';
-import type { ProcessSite } from './cluster.ts';
+import { lungsOf } from '../lungs.ts';
 
-/** What a fault demands of the links, and how it is proven. */
-export interface Strain {
-  readonly kind: string;
-  readonly means: string;
-  readonly demand: Demand;
-  /** checks the proxies' counts since the fault was injected */
-  readonly checkCounts: (seen: ProxyCounts) => Check;
-  /** The lab's probes do not prove it, as long as a link should carry the nodes' own traffic. */
-  readonly needsOwnTraffic?: true;
+export function networkOf(links: Links): Network {
+  return {
+    cut: (spec) => new LinkCut(spec, links),
+    whyNot: (spec) =>
+      spec['how'] === 'drop' || isMutual(spec.grudges ?? {})
+        ? null
+        : 'a proxy resets a connection for both ends, not for one',
+  };
 }
 
-/** Implements a kind of fault with proxies. */
-export function byLinks<Spec>(
-  way: Pick<Way<Spec, ProcessSite>, 'by' | 'whyNot'> & { strain(spec: Spec): Strain },
-): Way<Spec, ProcessSite> {
-  return { ...way, make: (spec, site) => new LinkFault(way.strain(spec), site.links) };
-}
-
-export class LinkFault implements Fault {
+class LinkCut implements Fault {
   readonly name: string;
   readonly means: string;
-  readonly #strain: Strain;
+  readonly #how: CutSpec['how'];
+  readonly #demand: Demand;
   readonly #links: Links;
-  #struck: readonly Link[] = [];
+  #affected: readonly Link[] = [];
   #before: readonly Check[] = [];
   /** whether the nodes' own traffic was counted, before any probe of the lab; null: not checked yet */
   #isOwn: boolean | null = null;
@@ -43,38 +38,38 @@ export class LinkFault implements Fault {
   /** each proxy's counts when the fault was injected */
   #countsBefore: ReadonlyMap<Link, ProxyCounts> = new Map();
 
-  constructor(strain: Strain, links: Links) {
-    this.name = strain.kind;
-    this.means = `userspace proxies: ${strain.means}`;
-    this.#strain = strain;
+  constructor(spec: CutSpec, links: Links) {
+    this.name = spec.kind;
+    this.means = `userspace proxies: links (${lungsOf(spec)}) ${spec.how === 'drop' ? 'go silent' : 'are reset'}`;
+    this.#how = spec.how;
+    this.#demand = (link) => (coversPort(spec, link.lung) ? conditionOf(spec, link) : null);
     this.#links = links;
   }
 
   async inject(options: EvidenceOptions = {}): Promise<Injected> {
     this.#before = options.probes === false ? [] : [await this.#look('before')];
-    const planned = this.#links.plan(this.#strain.demand);
+    const planned = this.#links.plan(this.#demand);
     this.#countsBefore = new Map(planned.map(({ link }) => [link, link.proxy.counts]));
     const beganAt = Date.now();
-    this.#struck = this.#links.impose(this.#strain.demand);
+    this.#affected = this.#links.impose(this.#demand);
     return { beganAt, completeAt: Date.now() };
   }
 
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
-    const { checkCounts, demand } = this.#strain;
     // Counted before anything is probed: the proof is the nodes' own traffic.
     if (this.#isOwn === null) this.#missesTraffic = !(await this.#hasOwnTraffic());
     const own = this.#seen();
     const looks = options.probes === false ? [] : [await this.#look('during')];
-    this.#isOwn ??= checkCounts(own).holds;
+    this.#isOwn ??= checkCounts(this.#how, own).holds;
     // Nodes may send nothing over an idle lung for ten seconds, so the lab dials to create traffic.
-    if (!checkCounts(own).holds) await this.#links.dial(this.#struck);
+    if (!checkCounts(this.#how, own).holds) await this.#links.dial(this.#affected);
     const seen = this.#isOwn ? own : this.#seen();
-    const { claim, holds } = checkCounts(seen);
+    const { claim, holds } = checkCounts(this.#how, seen);
     const checks: Check[] = [
       ...this.#before,
       {
-        claim: `${this.#struck.length} links are affected, and no others`,
-        holds: this.#struck.length > 0 && this.#links.isInForce(demand),
+        claim: `${this.#affected.length} links are affected, and no others`,
+        holds: this.#affected.length > 0 && this.#links.isInForce(this.#demand),
       },
       { claim: this.#isOwn ? claim : `${claim} (only the lab's probes)`, holds },
       ...(this.#missesTraffic
@@ -86,14 +81,14 @@ export class LinkFault implements Fault {
   }
 
   async lift(): Promise<number> {
-    this.#links.lift(this.#strain.demand);
+    this.#links.lift(this.#demand);
     return Date.now();
   }
 
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
     const checks: Check[] = [
-      { claim: 'no link is affected any more', holds: this.#links.isGone(this.#strain.demand) },
+      { claim: 'no link is affected any more', holds: this.#links.isGone(this.#demand) },
     ];
     if (options.probes !== false) checks.push(await this.#look('after'));
     const seen = this.#seen();
@@ -102,12 +97,11 @@ export class LinkFault implements Fault {
 
   /** Also true if none can be expected: only idle lungs are affected, or an end of every other link is down. */
   async #hasOwnTraffic(): Promise<boolean> {
-    const { needsOwnTraffic, checkCounts } = this.#strain;
     const isDue = (): boolean =>
-      this.#struck.some((link) => !IDLE_PORTS.includes(link.lung) && this.#links.isAwake(link));
+      this.#affected.some((link) => !IDLE_PORTS.includes(link.lung) && this.#links.isAwake(link));
     const isFine = async (): Promise<true | null> =>
-      checkCounts(this.#seen()).holds || !isDue() ? true : null;
-    return needsOwnTraffic !== true || (await poll(isFine, OWN_TRAFFIC)) !== null;
+      checkCounts(this.#how, this.#seen()).holds || !isDue() ? true : null;
+    return (await poll(isFine, OWN_TRAFFIC)) !== null;
   }
 
   async #look(when: 'before' | 'during' | 'after'): Promise<Check> {
@@ -118,7 +112,7 @@ export class LinkFault implements Fault {
   /** The counts since the fault was injected, summed over its links. */
   #seen(): ProxyCounts {
     const sum = { chunks: 0, bytes: 0, dials: 0, resets: 0 };
-    for (const link of this.#struck) {
+    for (const link of this.#affected) {
       const { counts } = link.proxy;
       const before = this.#countsBefore.get(link);
       for (const field of ['chunks', 'bytes', 'dials', 'resets'] as const)
@@ -126,4 +120,19 @@ export class LinkFault implements Fault {
     }
     return sum;
   }
+}
+
+/** A node with a grudge receives nothing from the other one, no matter which dialled. A reset affects both. */
+function conditionOf({ grudges: held, how }: CutSpec, { from, to }: Link): Condition | null {
+  const dialler = holdsGrudge(held, from, to);
+  const target = holdsGrudge(held, to, from);
+  if (!dialler && !target) return null;
+  if (how === 'reset') return { reset: true };
+  if (dialler && target) return { silence: 'both' };
+  return { silence: dialler ? 'dialler' : 'target' };
+}
+
+function checkCounts(how: CutSpec['how'], { chunks, dials, resets }: ProxyCounts): Check {
+  if (how === 'reset') return { claim: `${resets} connections reset`, holds: resets > 0 };
+  return { claim: `${chunks} chunks and ${dials} connection attempts dropped`, holds: chunks + dials > 0 };
 }

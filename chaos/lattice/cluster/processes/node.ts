@@ -6,14 +6,24 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { HOG_SECONDS_MAX } from '../../../backends/lab-node.ts';
-import type { Answer, Hogs, LabNode, ProcessStatus } from '../../../backends/lab-node.ts';
 import { ask } from '../ask-node.ts';
 import { spawnBusy } from '../../../backends/processes/busy.ts';
 import { isCrash } from '../../../backends/crash.ts';
+import { changeFiles } from '../../../backends/state.ts';
 import { poll } from '../../../core/util/poll.ts';
-import { endOfLog, NodeStartError } from '../../../core/cluster.ts';
-import type { Death, NodeState, StartReport, StopReport } from '../../../core/cluster.ts';
+import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../../core/cluster.ts';
+import type {
+  Answer,
+  Death,
+  Endpoint,
+  Hogs,
+  NodeState,
+  ProcessStatus,
+  StateChange,
+  StateChecksums,
+  StopReport,
+} from '../../../core/cluster.ts';
+import type { LatticeNode, StartReport } from '../cluster.ts';
 import { watchStart } from '../watch-start.ts';
 
 const REDIRECT = new URL('./redirect.ts', import.meta.url).href;
@@ -33,15 +43,17 @@ interface ProcessNodeOptions {
   readonly main: string;
   /** called at every start, because the addresses in it may have changed */
   readonly env: () => Readonly<Record<string, string>>;
-  readonly url: () => string;
+  /** undefined: it has no such port */
+  readonly portOf: (role: string) => number | undefined;
   /** assigns another address, which applies from the next start */
   readonly move: () => Promise<void>;
   readonly onChange: () => void;
   readonly onDeath: (death: Death) => void;
 }
 
-export class ProcessNode implements LabNode {
+export class ProcessNode implements LatticeNode {
   readonly name: string;
+  readonly freezeMethods = ['sigstop'] as const;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
   #child: ChildProcess | null = null;
@@ -62,7 +74,13 @@ export class ProcessNode implements LabNode {
   }
 
   get url(): string {
-    return this.#options.url();
+    return `http://127.0.0.1:${this.endpoint().port}`;
+  }
+
+  endpoint(role = 'http'): Endpoint {
+    const port = this.#options.portOf(role);
+    if (port === undefined) throw new RangeError(`${this.name} has no port ${role}`);
+    return { host: '127.0.0.1', port };
   }
 
   get directory(): string {
@@ -121,9 +139,9 @@ export class ProcessNode implements LabNode {
   }
 
   async kill(): Promise<number> {
-    const struckAt = Date.now();
+    const sentAt = Date.now();
     await this.#end('SIGKILL', STOP_BUDGET_MS);
-    return struckAt;
+    return sentAt;
   }
 
   async stop(): Promise<StopReport> {
@@ -136,9 +154,9 @@ export class ProcessNode implements LabNode {
   }
 
   async freeze(): Promise<number> {
-    const struckAt = Date.now();
+    const sentAt = Date.now();
     if (this.#child?.kill('SIGSTOP') === true) this.#state = 'frozen';
-    return struckAt;
+    return sentAt;
   }
 
   async thaw(): Promise<number> {
@@ -184,6 +202,10 @@ export class ProcessNode implements LabNode {
   async onState(script: string): Promise<string> {
     const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd: this.stateDirectory });
     return stdout.trim();
+  }
+
+  changeState(change: StateChange): Promise<StateChecksums> {
+    return changeFiles(this, change);
   }
 
   get stateDirectory(): string {

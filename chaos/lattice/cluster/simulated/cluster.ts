@@ -2,67 +2,62 @@
  * A cluster of simulated nodes: the protocol's real code on simulated machines, disks and networks, in virtual time.
  * Scenarios and checkers are the same as for real nodes.
  */
+import { crc32 } from 'node:zlib';
 import { CORE_DEFAULTS } from '../../../../node/protocol/defaults.ts';
 import { makeHosts } from '../../../../sim/cluster.ts';
+import type { DiskImage } from '../../../../sim/disk.ts';
 import { Faults } from '../../../../sim/faults.ts';
 import type { Host } from '../../../../sim/host.ts';
 import { topologyOf } from '../../../../sim/topology.ts';
 import { World, WORLD_DEFAULTS } from '../../../../sim/world.ts';
-import { FULLY_EQUIPPED } from '../cluster.ts';
-import type { Site } from '../cluster.ts';
+import type { LatticeCluster, LatticeNode, LatticeOptions, StartReport } from '../cluster.ts';
 import type { NodeClient } from '../client.ts';
 import type {
   CloseReport,
-  ClusterNode,
-  ClusterOptions,
+  Endpoint,
+  NodeClock,
+  NodeDisk,
   NodeState,
-  StartReport,
+  ProcessStatus,
+  StateChange,
+  StateChecksums,
   StopReport,
 } from '../../../core/cluster.ts';
+import { LATTICE_PORTS } from '../ports.ts';
 import { SimulatedClient } from './client.ts';
+import { networkOf } from './network.ts';
 import { VirtualTime } from './time.ts';
 
-export interface SimulatedOptions extends Pick<ClusterOptions, 'nodes' | 'runId'> {
+export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId'> {
   readonly seed: number;
 }
 
 /** A disk sync, in ms: as measured. */
 const FLUSH_MS = 1;
 
-export interface SimulatedSite extends Site {
-  readonly backend: 'simulated';
-  readonly time: VirtualTime;
-  readonly nodes: readonly SimulatedNode[];
-  readonly clientOf: (node: ClusterNode) => NodeClient;
-  readonly simulation: World;
-  readonly faults: Faults;
-  readonly hosts: ReadonlyMap<string, Host>;
-  /** packets that the rules have dropped so far */
-  readonly dropped: number;
-}
-
-export function startSimulatedCluster(options: SimulatedOptions): SimulatedSite {
+export function startSimulatedCluster(options: SimulatedOptions): SimulatedCluster {
   return new SimulatedCluster(options);
 }
 
-class SimulatedCluster implements SimulatedSite {
+export class SimulatedCluster implements LatticeCluster {
   readonly backend = 'simulated';
   readonly runId: string;
   readonly apiToken = null;
   readonly time: VirtualTime;
   readonly nodes: readonly SimulatedNode[];
   readonly simulation: World;
-  readonly faults: Faults;
-  readonly equipment = FULLY_EQUIPPED;
+  readonly rules: Faults;
+  readonly portRoles = Object.keys(LATTICE_PORTS);
+  readonly network = networkOf(this);
   readonly #passing: Promise<Error | null>;
   #dropped = 0;
 
   constructor({ nodes, runId, seed }: SimulatedOptions) {
     this.runId = runId;
     this.simulation = new World({ seed, ...WORLD_DEFAULTS });
-    this.faults = new Faults(nodes);
+    this.rules = new Faults(nodes);
     this.simulation.rule = (from, to, lung) => {
-      const fate = this.faults.rule(from, to, lung);
+      const fate = this.rules.rule(from, to, lung);
       if (fate === 'drop') this.#dropped += 1;
       return fate;
     };
@@ -82,7 +77,7 @@ class SimulatedCluster implements SimulatedSite {
     this.#passing = this.time.pass();
   }
 
-  readonly clientOf = (node: ClusterNode): NodeClient => {
+  readonly clientOf = (node: LatticeNode): NodeClient => {
     const found = this.nodes.find(({ name }) => name === node.name);
     if (found === undefined) throw new RangeError(`${node.name} is not in this cluster`);
     return new SimulatedClient(found.name, found.host, this.time);
@@ -103,22 +98,50 @@ class SimulatedCluster implements SimulatedSite {
   }
 }
 
-class SimulatedNode implements ClusterNode {
+class SimulatedNode implements LatticeNode {
   readonly name: string;
   readonly url = '';
+  readonly freezeMethods = ['cgroup', 'sigstop'] as const;
+  /** A simulated disk keeps only what was flushed when its machine goes down. */
+  readonly disk: NodeDisk = { losePower: async () => !this.host.isUp };
+  readonly clock: NodeClock;
   readonly host: Host;
   readonly #time: VirtualTime;
+  #backup: DiskImage | undefined;
   #thaw: (() => void) | null = null;
 
   constructor(host: Host, time: VirtualTime) {
     this.name = `node${host.number + 1}`;
     this.host = host;
     this.#time = time;
+    this.clock = {
+      errorMs: 0,
+      lagMs: 0,
+      canDrift: false,
+      shift: async (jumpMs) => void (host.clockOffsetMs = jumpMs),
+      offsetMs: async () => host.clockOffsetMs,
+    };
   }
 
   get state(): NodeState {
     if (!this.host.isUp) return 'stopped';
     return this.host.isStalled ? 'frozen' : 'running';
+  }
+
+  endpoint(): Endpoint {
+    throw new RangeError(`${this.name} is simulated, and has no ports`);
+  }
+
+  async status(): Promise<ProcessStatus> {
+    return { state: this.state, life: this.host.isUp ? String(this.host.life) : null };
+  }
+
+  async changeState(change: StateChange): Promise<StateChecksums> {
+    const before = this.host.backup();
+    const sum = checksumOf(before);
+    if (change === 'backup') this.#backup = before;
+    else this.host.restore(change === 'wipe' ? { records: new Map(), meta: null } : (this.#backup ?? before));
+    return { before: sum, after: checksumOf(this.host.backup()), backup: checksumOf(this.#backup) };
   }
 
   async start(): Promise<StartReport> {
@@ -155,4 +178,9 @@ class SimulatedNode implements ClusterNode {
   async logs(): Promise<string> {
     return '';
   }
+}
+
+function checksumOf(image: DiskImage | undefined): string {
+  const ids = Array.from(image?.records.values() ?? [], ({ id }) => id).toSorted();
+  return ids.length === 0 ? '' : String(crc32(ids.join()));
 }

@@ -1,96 +1,124 @@
-/**
- * Faults of the simulated backend: packet rules, and failures of simulated machines. Evidence is the backend's own
- * state.
- */
-import { evidenceOf } from '../../../core/fault.ts';
-import type { Check, Evidence, Fault, Injected } from '../../../core/fault.ts';
+/** The capabilities `cut` and `delay` of the simulated backend, as packet rules. The evidence is the simulator's state. */
+import type { Faults } from '../../../../sim/faults.ts';
 import type { Host } from '../../../../sim/host.ts';
-import type { SimulatedSite } from './cluster.ts';
-import type { Way } from '../../../faults/kind.ts';
+import type { World } from '../../../../sim/world.ts';
+import type { CutSpec, DelaySpec, Network } from '../../../core/cluster.ts';
+import type { FaultSpec } from '../../../core/fault-spec.ts';
+import { coversPort } from '../../../core/fault-spec.ts';
+import type { Check, Evidence, Fault } from '../../../core/fault.ts';
+import { evidenceOf } from '../../../core/fault.ts';
+import type { Time } from '../../../core/util/time.ts';
+import type { Lung } from '../lungs.ts';
 
-export interface Turn {
-  /** Injects the fault. @returns a function that lifts it */
-  begin(): () => void;
-  /**
-   * If absent, the only check is that the fault was injected or lifted.
-   * @param dropped packets dropped since the injection, including the lab's own probes
-   */
-  checks?(isOn: boolean, dropped: () => number): readonly Check[];
+interface Simulator {
+  readonly time: Time;
+  readonly simulation: World;
+  readonly rules: Faults;
+  readonly hosts: ReadonlyMap<string, Host>;
+  /** packets that the rules have dropped so far */
+  readonly dropped: number;
 }
 
-/** Implements a kind of fault in the simulated backend. */
-export function byTurn<Spec extends { readonly kind: string }>(
-  way: Pick<Way<Spec, SimulatedSite>, 'whyNot'> & { turn(spec: Spec, site: SimulatedSite): Turn },
-): Way<Spec, SimulatedSite> {
+interface Rule {
+  /** @returns the functions that lift it */
+  begin(): readonly (() => void)[];
+  /** @param dropped packets dropped since the injection, including the lab's own probes */
+  checks(isOn: boolean, dropped: () => number): readonly Check[];
+}
+
+export function networkOf(simulator: Simulator): Network {
   return {
-    ...way,
-    by: 'in virtual time',
-    make: (spec, site) => new SimulatedFault(spec, way.turn(spec, site), site),
+    cut: (spec) => ruleFault(spec, cutRule(spec, simulator), simulator),
+    delay: (spec) => ruleFault(spec, delayRule(spec, simulator), simulator),
+    whyNot: ({ jitterMs = 0 }) =>
+      jitterMs === 0 ? null : 'simulated links have their own jitter; use jitterMs 0',
   };
 }
 
-class SimulatedFault implements Fault {
-  readonly name: string;
-  readonly means: string;
-  readonly #turn: Turn;
-  readonly #site: SimulatedSite;
-  #end: (() => void) | null = null;
-  #liftedAt: number | null = null;
-  #droppedBefore = 0;
-
-  constructor(spec: { readonly kind: string }, turn: Turn, site: SimulatedSite) {
-    this.name = spec.kind;
-    this.means = `${spec.kind} in virtual time`;
-    this.#turn = turn;
-    this.#site = site;
-  }
-
-  async inject(): Promise<Injected> {
-    this.#droppedBefore = this.#site.dropped;
-    this.#end = this.#turn.begin();
-    const at = this.#site.time.epochMs();
-    return { beganAt: at, completeAt: at };
-  }
-
-  async evidence(): Promise<Evidence> {
-    return this.#told(true);
-  }
-
-  async lift(): Promise<number> {
-    this.#end?.();
-    this.#end = null;
-    this.#liftedAt ??= this.#site.time.epochMs();
-    return this.#liftedAt;
-  }
-
-  async heal(): Promise<Evidence> {
-    await this.lift();
-    return this.#told(false);
-  }
-
-  #told(isOn: boolean): Evidence {
-    const dropped = (): number => this.#site.dropped - this.#droppedBefore;
-    const checks = this.#turn.checks?.(isOn, dropped) ?? [
-      {
-        claim: isOn ? 'the fault is in effect' : 'the fault is lifted',
-        holds: (this.#end !== null) === isOn,
-      },
-    ];
-    return evidenceOf(checks, { count: dropped(), bytes: 0 });
-  }
-}
-
-/** The simulated machines of these nodes. */
-export function hostsOf({ hosts }: SimulatedSite, names: readonly string[]): readonly Host[] {
-  return names.map((name) => {
-    const host = hosts.get(name);
-    if (host === undefined) throw new RangeError(`there is no ${name}`);
-    return host;
-  });
-}
-
-export function endAll(ends: readonly (() => void)[]): () => void {
-  return () => {
+function ruleFault({ kind }: FaultSpec, rule: Rule, simulator: Simulator): Fault {
+  let ends: readonly (() => void)[] = [];
+  let liftedAt: number | null = null;
+  let droppedBefore = 0;
+  const dropped = (): number => simulator.dropped - droppedBefore;
+  const evidence = (isOn: boolean): Evidence =>
+    evidenceOf(rule.checks(isOn, dropped), { count: dropped(), bytes: 0 });
+  const lift = async (): Promise<number> => {
     for (const end of ends) end();
+    ends = [];
+    return (liftedAt ??= simulator.time.epochMs());
   };
+  return {
+    name: kind,
+    means: `${kind} in virtual time`,
+    inject: async () => {
+      droppedBefore = simulator.dropped;
+      ends = rule.begin();
+      const at = simulator.time.epochMs();
+      return { beganAt: at, completeAt: at };
+    },
+    evidence: async () => evidence(true),
+    lift,
+    heal: () => lift().then(() => evidence(false)),
+  };
+}
+
+function cutRule(spec: CutSpec, { hosts, rules, simulation }: Simulator): Rule {
+  const lungs = lungsIn(spec);
+  const cuts = Object.entries(spec.grudges).flatMap(([name, others]) =>
+    hostsOf(hosts, [name]).map((host) => ({ host, from: hostsOf(hosts, others) })),
+  );
+  return {
+    begin: () =>
+      cuts.map(({ host, from }) => {
+        const end = rules.cut({
+          from: from.map(({ number }) => number),
+          to: [host.number],
+          lungs,
+          oneWay: true,
+        });
+        // A reset is immediate: both ends learn that their connection is gone.
+        if (spec.how === 'reset' && lungs.includes('p2p'))
+          for (const other of from) {
+            host.p2p.reset(other.number);
+            other.p2p.reset(host.number);
+          }
+        return end;
+      }),
+    checks: (isOn, dropped) => {
+      const isDropped = cuts.flatMap(({ host, from }) =>
+        from.flatMap((other) => lungs.map((lung) => !simulation.passes(other.number, host.number, lung))),
+      );
+      if (!isOn) return [{ claim: 'packets pass again', holds: !isDropped.includes(true) }];
+      return [
+        { claim: 'every targeted packet is dropped', holds: !isDropped.includes(false) },
+        { claim: 'packets were dropped', holds: dropped() > 0 },
+      ];
+    },
+  };
+}
+
+function delayRule(spec: DelaySpec, { hosts, rules }: Simulator): Rule {
+  const from = hostsOf(hosts, spec.nodes).map(({ number }) => number);
+  const to = Array.from(hosts.values(), ({ number }) => number);
+  let isActive = false;
+  return {
+    begin: () => {
+      isActive = true;
+      return [
+        rules.delay({ from, to, lungs: lungsIn(spec), oneWay: false }, spec.ms),
+        () => (isActive = false),
+      ];
+    },
+    checks: (isOn) => [
+      { claim: isOn ? 'the fault is in effect' : 'the fault is lifted', holds: isActive === isOn },
+    ],
+  };
+}
+
+function lungsIn(spec: FaultSpec): readonly Lung[] {
+  return (['p2p', 'http'] as const).filter((lung) => coversPort(spec, lung));
+}
+
+function hostsOf(hosts: Simulator['hosts'], names: readonly string[]): readonly Host[] {
+  return names.flatMap((name) => hosts.get(name) ?? []);
 }

@@ -1,0 +1,77 @@
+import type { Cluster } from '../core/cluster.ts';
+import { examplesOf, injectorOf, parseSpec } from '../core/fault-kind.ts';
+import { namedBy } from '../core/fault-spec.ts';
+import type { Fault } from '../core/fault.ts';
+import { isolate } from '../core/grudges.ts';
+import type { PlanContext } from '../core/scenario/scheduled.ts';
+import { verbsOf } from '../core/scenario/verbs.ts';
+import { BUILT_IN_FAULTS } from './index.ts';
+
+const PARTITION = {
+  kind: 'partition',
+  grudges: isolate(['node1', 'node2'], 'node1'),
+  ports: ['p2p'],
+  how: 'drop',
+};
+
+const BARE = { backend: 'processes', nodes: [{ name: 'a' }] } as unknown as Cluster;
+
+describe('a fault as data', () => {
+  it('comes back as it was from a file', () => {
+    const spec = parseSpec(BUILT_IN_FAULTS, PARTITION);
+    expect(parseSpec(BUILT_IN_FAULTS, JSON.parse(JSON.stringify(spec)))).toEqual(spec);
+  });
+
+  it.each([
+    ['an unknown kind', { kind: 'earthquake', nodes: ['node1'] }],
+    ['a field too many', { kind: 'kill', nodes: ['node1'], hard: true }],
+    ['no node', { kind: 'kill', nodes: [] }],
+    ['a node twice', { kind: 'kill', nodes: ['node1', 'node1'] }],
+    ['a name with something behind it', { kind: 'kill', nodes: ['node1; reboot'] }],
+    ['a loss of everything', { kind: 'loss', nodes: ['node1'], percent: 100 }],
+    ['no port', { ...PARTITION, ports: [] }],
+  ])('refuses %s', (_, spec) => {
+    expect(() => parseSpec(BUILT_IN_FAULTS, spec)).toThrow(TypeError);
+  });
+
+  it('names everybody whom it affects', () => {
+    expect(namedBy(parseSpec(BUILT_IN_FAULTS, PARTITION))).toEqual(['node1', 'node2']);
+    expect(namedBy({ kind: 'kill', nodes: ['node3'] })).toEqual(['node3']);
+    expect(namedBy({ kind: 'scale', to: 3 })).toEqual([]);
+  });
+});
+
+describe('the built-in faults', () => {
+  it('each have an example that their fields accept, under a name of its own', () => {
+    const examples = examplesOf(BUILT_IN_FAULTS, { nodes: ['a', 'b', 'c'], ports: ['http'] });
+    expect(new Set(examples.map(({ spec }) => spec.kind))).toEqual(
+      new Set(BUILT_IN_FAULTS.map(({ name }) => name)),
+    );
+    expect(new Set(examples.map(({ name }) => name)).size).toBe(examples.length);
+  });
+
+  it('are unsupported on a cluster that lacks their capability', () => {
+    const { supports } = injectorOf(BUILT_IN_FAULTS, BARE);
+    expect(supports({ kind: 'kill', nodes: ['a'] })).toBeNull();
+    expect(supports({ kind: 'dns', nodes: ['a'] })).toContain('needs the capability dns');
+    expect(supports({ kind: 'crash', nodes: ['a'] })).toContain('needs the capability crash');
+    expect(supports({ kind: 'loss', nodes: ['a'], percent: 100 })).toContain('percent');
+  });
+});
+
+it('a kind that has only a name and `make` gets a verb, and can be injected', () => {
+  const made = {} as Fault;
+  const faults = [...BUILT_IN_FAULTS, { name: 'flood', make: () => made }];
+  const spec = { kind: 'flood', nodes: ['a'] };
+  expect(
+    verbsOf({ faults, workloads: [] })
+      .get('flood')
+      ?.plan(['a'], {}, {} as PlanContext),
+  ).toEqual({ spec });
+  expect(injectorOf(faults, BARE).fault(spec)).toBe(made);
+  expect(injectorOf(faults, BARE).describe(spec)).toMatchObject({
+    label: 'flood',
+    effect: 'blurred',
+    nodes: ['a'],
+  });
+});
