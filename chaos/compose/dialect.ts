@@ -1,7 +1,7 @@
 /** What a target file adds to the scenario format: its services, its claims and its variables. */
 import { z } from 'zod';
 import { preparationFor } from '../core/fault-kind.ts';
-import { adapterCheckersOf, OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
+import { ADAPTER_LANES, adapterCheckersOf, OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { TargetSchema, Layout } from '../core/scenario/scenario.ts';
 import { CLAIMS, VariableValues } from './claims.ts';
@@ -26,6 +26,7 @@ function workloadOf(claims: typeof CLAIMS, stableMs?: number): Workload {
     name: 'adapter',
     claims,
     checkers: adapterCheckersOf,
+    lanes: ADAPTER_LANES,
     open: (lab, schedule) =>
       new TargetDriver(lab, lab.cluster as TargetCluster, {
         claims: schedule.claims,

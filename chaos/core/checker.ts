@@ -3,7 +3,7 @@
  * of any size. Its verdict is `unknown` when it has seen too little: a run without writes has lost nothing and proves
  * nothing.
  */
-import type { PromiseId } from './util/promises.ts';
+
 import type { Op } from './history/op.ts';
 import { LAB } from './history/events.ts';
 
@@ -11,8 +11,8 @@ export interface Checker {
   /** kebab-case, for files and tables */
   readonly name: string;
   readonly claim: string;
-  /** the promises that a pass supports, and a failure breaks */
-  readonly promises?: readonly PromiseId[];
+  /** the ids of the target's promises that a pass supports, and a failure breaks */
+  readonly promises?: readonly string[];
   /** it judges what simulated nodes do not have, and gives no result there */
   readonly needsRealNodes?: boolean;
   begin(nodes: readonly string[], share: Share): Checking;
@@ -36,7 +36,7 @@ export interface Finding {
   /** counts and times by name; the name ends in the unit */
   readonly numbers?: Readonly<Record<string, number>>;
   /** replaces the checker's promises, if this run has tested fewer or more */
-  readonly promises?: readonly PromiseId[];
+  readonly promises?: readonly string[];
 }
 
 /** Something that contradicts the claim, with the time and the node to look at. */

@@ -1,17 +1,16 @@
 /** A target is a system that the lab can break. A target file describes one, and a plug-in implements one. */
 import type { Cluster, ClusterOptions, LabBackend } from './cluster.ts';
 import type { Secrets } from './util/secrets.ts';
-import type { Environment } from './run/results.ts';
+import type { Environment, TargetTexts } from './run/results.ts';
 import type { Schedule } from './nemesis/schedule.ts';
 import type { TargetSchema, Scenario } from './scenario/scenario.ts';
 
-export interface Target extends TargetSchema {
+export interface Target extends TargetSchema, TargetTexts {
   /** as results name it; absent only in the program's built-in target, so that no other can pass for it */
   readonly name?: string;
   /** the columns of the gate's table: promises, or the names of checkers */
   readonly properties: readonly string[];
-  /** its own claims and scenarios in the second language of the reports, by their English text */
-  readonly translations?: Readonly<Record<string, string>>;
+
   /** the scenarios that must pass, in their order */
   readonly gate: readonly GateEntry[];
   /** those that `run` finds by name and `list` prints; default: those of the gate */

@@ -10,9 +10,11 @@ import type { Checker } from './checker.ts';
 import type { FaultSpec } from './fault-spec.ts';
 import type { Claims } from './history/properties.ts';
 import { LimitExceededError } from './lab.ts';
+import type { Lane, Visibility } from './lane.ts';
 import type { Lab } from './lab.ts';
 import type { ActionStep, Schedule } from './nemesis/schedule.ts';
 import { LAB } from './history/events.ts';
+import type { Op } from './history/op.ts';
 
 export interface Workload {
   readonly name: string;
@@ -22,6 +24,11 @@ export interface Workload {
   readonly defaultClaims?: Claims;
   /** verbs of a scenario that are no faults, such as a command of an operator; its clients perform them */
   readonly actions?: Readonly<Record<string, { readonly fields: z.ZodRawShape }>>;
+  /** strips beside each node in the report's timeline */
+  readonly lanes?: readonly Lane[];
+  readonly visibility?: Visibility;
+  /** @returns a label, if the timeline should mark the moment of this operation */
+  markOf?(op: Op): string | null;
   /** The checkers of a run with these claims. It needs no cluster, so that a history can be judged again offline. */
   checkers(claims: Claims): readonly Checker[];
   /** Sends no request yet. @returns null if it has nothing to do in this run */

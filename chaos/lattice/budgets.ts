@@ -33,3 +33,10 @@ const LIMITS_MS = {
 export function limitMs(what: keyof typeof LIMITS_MS, backend: string): number {
   return LIMITS_MS[what][backend === 'simulated' ? 'simulated' : 'real'];
 }
+
+/** The names of measured times. */
+export const RECOVERY = 'healed → all on P2P, new writes everywhere';
+
+export function modeAfterCut(node: string, mode: string): string {
+  return `${node} cut off → sync_mode ${mode}`;
+}

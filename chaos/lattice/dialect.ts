@@ -20,6 +20,7 @@ import { MODEL_CHECKERS } from './model/checkers.ts';
 import type { Workload } from '../core/workload.ts';
 import type { OpenedCluster } from './cluster/open.ts';
 import { LatticeDriver } from './driver.ts';
+import { markOfForce, MODE_LANE, ROOT_LANE, VISIBILITY } from './lanes.ts';
 import { Settings } from './settings.ts';
 
 /** These judge every scenario, unless it names an exception. */
@@ -67,5 +68,8 @@ export function workloadOf(ledger?: string): Workload {
       ...('ledger' in claims ? LEDGER_CHECKERS : []),
     ],
     actions: ACTIONS,
+    lanes: [MODE_LANE, ROOT_LANE],
+    visibility: VISIBILITY,
+    markOf: markOfForce,
   };
 }

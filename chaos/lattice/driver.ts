@@ -4,7 +4,7 @@
  */
 import { isLinkedWithAll } from './cluster/linked.ts';
 import type { OpenedCluster } from './cluster/open.ts';
-import { RECOVERY } from '../core/history/measures.ts';
+import { RECOVERY } from './budgets.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import type { Action, Clients as Running, FaultWatch, Injection } from '../core/workload.ts';
 import type { ActionStep, Schedule } from '../core/nemesis/schedule.ts';

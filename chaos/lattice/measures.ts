@@ -4,8 +4,7 @@
  */
 import type { FaultSpec } from '../core/fault-spec.ts';
 import { isCut } from '../core/grudges.ts';
-import { modeAfterCut } from '../core/history/measures.ts';
-import { BUDGETS_MS } from './budgets.ts';
+import { BUDGETS_MS, modeAfterCut } from './budgets.ts';
 import { lungsOf } from './cluster/lungs.ts';
 import type { Play } from './steps.ts';
 import { until } from './steps.ts';

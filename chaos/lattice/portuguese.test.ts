@@ -3,8 +3,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { adapterCheckersOf, OF_DATA } from '../workloads/adapter/index.ts';
-import { modeAfterCut, RECOVERY } from '../core/history/measures.ts';
-import { PromiseId } from '../core/util/promises.ts';
+import { modeAfterCut, RECOVERY } from './budgets.ts';
 import { Verdict } from '../core/verdict.ts';
 import { remarksOf, tablesOf, totalOf } from '../report/gate.ts';
 import type { Attempt, Gate } from '../core/run/results.ts';
@@ -25,15 +24,15 @@ it('translates every claim and scenario of the lattice', () => {
   expect(texts.filter((text) => inPortuguese(text, translations) === text)).toEqual([]);
 });
 
-it("translates the claims of any target, and the faults' labels, without the lattice", () => {
+it('translates the claims of any target without the lattice', () => {
   const claims = [...OF_DATA, ...adapterCheckersOf({ availability: 1_000 })].map(({ claim }) => claim);
-  const texts = [
-    ...claims,
-    ...Object.values(CUT_LABELS),
-    'partition',
-    ...LATTICE_FAULTS.flatMap(({ name, label = name }) => (typeof label === 'string' ? label : [])),
-  ];
-  expect(texts.filter((text) => inPortuguese(text) === text)).toEqual([]);
+  expect(claims.filter((text) => inPortuguese(text) === text)).toEqual([]);
+});
+
+it("translates the faults' labels", () => {
+  const labels = LATTICE_FAULTS.flatMap(({ name, label = name }) => (typeof label === 'string' ? label : []));
+  const texts = [...Object.values(CUT_LABELS), 'partition', ...labels];
+  expect(texts.filter((text) => inPortuguese(text, translations) === text)).toEqual([]);
 });
 
 it("translates every label of the gate's tables", () => {
@@ -72,7 +71,7 @@ function gateOf(isDecided: boolean): Gate {
   const results = {
     ...sample,
     scenario: 's',
-    checks: isDecided ? [{ ...check, promises: PromiseId.options }] : [],
+    checks: isDecided ? [{ ...check, promises: properties }] : [],
     measurements: [
       { what: RECOVERY, from: 0, ms: null, budgetMs: null, round: 0 },
       { what: modeAfterCut('node1', 'HTTP'), from: 0, ms: 1, budgetMs: 2, round: 0 },
@@ -87,7 +86,7 @@ function gateOf(isDecided: boolean): Gate {
   return {
     results: { ...sample, gateId: 'g', nodes: 3, runs: [], allowedSkips: [], notRun: ['s'] },
     attempts,
-    properties: [...properties, 'x'],
+    target: { ...LATTICE, properties: [...properties, 'x'] },
     directory: '',
   };
 }

@@ -125,6 +125,20 @@ export const TRANSLATIONS: Translations = {
   "injects random faults for --duration, under the ledger's payers":
     'injeta falhas aleatórias por --duration, com os pagadores do livro-razão',
 
+  // the timeline
+  'Merkle root': 'raiz de Merkle',
+  'Nodes whose roots have the same colour have the same state.':
+    'Nós cujas raízes têm a mesma cor têm o mesmo estado.',
+  'does not answer': 'não responde',
+  'P2P cut': 'P2P cortado',
+  'HTTP cut': 'HTTP cortado',
+  'both lungs cut': 'dois pulmões cortados',
+  'P2P port taken': 'porta P2P ocupada',
+  '{mode} forced': '{mode} forçado',
+  'automatic again': 'automático de novo',
+  'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.':
+    'As metas são para máquina sem carga. Sem --strict-timing, nós reais só reprovam acima de um limite generoso.',
+
   // measured times
   '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',
   'P2P cut → first write over HTTP, outgoing': 'P2P cortado → primeira escrita por HTTP, de saída',

@@ -2,7 +2,7 @@
 import { nodeImageOf } from '../backends/docker/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
-import { PromiseId } from '../core/util/promises.ts';
+import { PROMISES } from './promises.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Target } from '../core/target.ts';
 import { checkersOf } from '../core/run/judgement.ts';
@@ -21,7 +21,11 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     ...DIALECT,
     workloads: [workloadOf(ledger)],
     environment: describeEnvironment,
-    properties: PromiseId.options,
+    title: 'Aethel Lattice',
+    properties: Object.keys(PROMISES),
+    promises: PROMISES,
+    budgetsSay:
+      'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
     gate: GATE,
     scenarios: SCENARIOS,
     backends: ['containers', 'processes', 'simulated'],

@@ -3,8 +3,8 @@
  * from the checkers' verdicts. The terminal, the page and the summary of a CI job all show these same tables.
  */
 import { quantile } from '../core/util/quantile.ts';
-import { RECOVERY, seriesOf } from '../core/history/measures.ts';
-import { PromiseId } from '../core/util/promises.ts';
+import { isRecovery, seriesOf } from '../core/history/measures.ts';
+
 import type { Verdict } from '../core/verdict.ts';
 import type { Attempt, Gate, Results, Run } from '../core/run/results.ts';
 
@@ -43,19 +43,6 @@ const VERDICTS = {
   unsupported: 'skipped',
   error: 'lab error',
   interrupted: 'interrupted',
-} as const;
-
-const PROMISES = {
-  P1: 'acknowledged writes survive',
-  P2: 'the nodes converge',
-  P3: 'the mode is honest',
-  P4: 'one lung is enough',
-  P5: 'no conflict is swallowed',
-  P6: 'only members take part',
-  P7: 'bad input changes nothing',
-  P8: 'a root means something',
-  P9: 'stored data stays',
-  P10: 'traffic and reads are private',
 } as const;
 
 const REASONS_SHOWN = 3;
@@ -101,11 +88,15 @@ export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts }:
   return `${passed} of ${counted.length} scenarios passed on ${cluster}, seed ${seed}, in ${seconds} s`;
 }
 
-function matrixOf({ attempts, properties }: Gate): Table {
+function matrixOf(gate: Gate): Table {
+  const {
+    attempts,
+    target: { properties, promises = {} },
+  } = gate;
   const shown = properties.filter(
-    (id) => PromiseId.safeParse(id).success || attempts.some((one) => signOf(one, id) !== 'none'),
+    (id) => id in promises || attempts.some((one) => signOf(one, id) !== 'none'),
   );
-  const head = shown.map((id) => ({ text: id, means: meaningOf(id, attempts) }));
+  const head = shown.map((id) => ({ text: id, means: meaningOf(id, gate) }));
   return {
     title: 'What each scenario has shown',
     note: '✓ held, ✕ broken, ? undecided, ! broken as known, · not tested',
@@ -129,15 +120,11 @@ function signOf({ results, breaks }: Attempt, id: string): Sign {
   return (Object.keys(SIGNS) as Sign[]).find((sign) => signs.includes(sign)) ?? 'none';
 }
 
-/** The lattice's gate tests only a part of these promises. */
-const GAPS = {
-  P1: 'no scenario kills all nodes at the moment when a writer loses its disk',
-  P6: 'only one member lies; no member is revoked (`test/lab/adversaries` does that)',
-  P9: 'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge',
-  P10: 'only the traffic between members is checked; closed reads and TLS of the API are not',
-} as const;
-
-function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Table {
+function gapsOf(gate: Gate, counted: readonly Attempt[]): Table {
+  const {
+    results,
+    target: { properties, promises = {} },
+  } = gate;
   const isDecided = (id: string): boolean =>
     counted.some((one) => !['none', 'unknown'].includes(signOf(one, id)));
   const undecided = properties.filter((id) => !isDecided(id));
@@ -146,10 +133,10 @@ function gapsOf({ properties, results }: Gate, counted: readonly Attempt[]): Tab
     title: 'Not covered',
     head: cells('what', 'why'),
     rows: [
-      ...undecided.map((id) => cells(id, `${meaningOf(id, counted)}: no scenario has decided this`)),
-      ...Object.entries(GAPS)
-        .filter(([id]) => properties.includes(id) && isDecided(id))
-        .map((gap) => cells(...gap)),
+      ...undecided.map((id) => cells(id, `${meaningOf(id, gate)}: no scenario has decided this`)),
+      ...Object.entries(promises).flatMap(([id, { gap }]) =>
+        gap !== undefined && isDecided(id) ? [cells(id, gap)] : [],
+      ),
       ...skipped.map((one) => [nameOf(one), { text: one.reasons[0] ?? '' }]),
       ...(results.notRun.length > 0 ? [cells('not run', results.notRun.join(', '))] : []),
     ],
@@ -184,19 +171,16 @@ function reasonsOf({ attempts }: Gate): Table {
 }
 
 /** Recoveries without a budget get a row too, because the slowest recovery of a gate is often among them. */
-function timesOf({ results }: Gate, counted: readonly Attempt[]): Table {
+function timesOf({ results, target: { budgetsSay } }: Gate, counted: readonly Attempt[]): Table {
   const all = counted
     .flatMap((one) => one.results.measurements)
-    .filter(({ what, budgetMs }) => budgetMs !== null || what === RECOVERY)
+    .filter(({ what, budgetMs }) => budgetMs !== null || isRecovery(what))
     .map(({ what, ms, budgetMs }) => ({ what: seriesOf(what), ms: ms ?? Infinity, budgetMs }));
   const shown = (ms: number): string => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : 'never');
   const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${what} ${budgetMs}`);
   return {
     title: 'Measured times and budgets',
-    ...(results.target === undefined &&
-      results.backend !== 'simulated' && {
-        note: 'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
-      }),
+    ...(budgetsSay !== undefined && results.backend !== 'simulated' && { note: budgetsSay }),
     head: cells('what', 'median', 'slowest', 'budget', 'met'),
     rows: Array.from(kinds.values(), (samples) => {
       const { what = '', budgetMs = null } = samples[0] ?? {};
@@ -213,9 +197,9 @@ function timesOf({ results }: Gate, counted: readonly Attempt[]): Table {
   };
 }
 
-function meaningOf(id: string, attempts: readonly Attempt[]): string {
-  const promise = PromiseId.safeParse(id).data;
-  if (promise !== undefined) return PROMISES[promise];
+function meaningOf(id: string, { attempts, target }: Gate): string {
+  const promise = target.promises?.[id];
+  if (promise !== undefined) return promise.says;
   for (const { results } of attempts) {
     const check = results.checks.find((one) => isAbout(one, id));
     if (check !== undefined) return check.claim;

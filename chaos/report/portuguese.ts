@@ -44,8 +44,6 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'known to break here, and must break': 'sabidamente violada aqui, e deve ser violada',
   'Why runs did not pass': 'Por que execuções não foram aprovadas',
   'Measured times and budgets': 'Tempos medidos e metas',
-  'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.':
-    'As metas são para máquina sem carga. Sem --strict-timing, nós reais só reprovam acima de um limite generoso.',
   scenario: 'cenário',
   verdict: 'veredito',
   took: 'levou',
@@ -64,9 +62,6 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
 
   // the timeline
   partition: 'partição',
-  'P2P cut': 'P2P cortado',
-  'HTTP cut': 'HTTP cortado',
-  'both lungs cut': 'dois pulmões cortados',
   'packet loss': 'perda de pacotes',
   latency: 'latência',
   'no name resolution': 'sem resolução de nomes',
@@ -88,13 +83,13 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'wrong clock': 'relógio errado',
   'disk full': 'disco cheio',
   'busy processors': 'processadores ocupados',
-  'P2P port taken': 'porta P2P ocupada',
+  succeeded: 'bem-sucedida',
+  'outcome unknown': 'resultado desconhecido',
+  'refused or unanswered': 'recusada ou sem resposta',
   steady: 'estável',
   healed: 'falha desfeita',
   recovered: 'recuperado',
   converged: 'convergiu',
   crashed: 'parou por erro',
-  '{mode} forced': '{mode} forçado',
-  'automatic again': 'automático de novo',
   'timeout: {what}': 'tempo esgotado: {what}',
 };

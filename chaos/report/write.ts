@@ -13,16 +13,16 @@ import { renderGateJunit, renderJunit } from './junit.ts';
 import { Progress } from './progress.ts';
 import { renderSummary } from './summary.ts';
 import { renderGate } from './text.ts';
-import { TimelineOf } from './timeline-of.ts';
+import { TimelineBuilder } from './timeline.ts';
 
 /** As `run`, and writes the reports into its directory. */
 export async function runAndReport(options: RunOptions): Promise<Run> {
   const { target, nodes } = options;
-  const timeline = new TimelineOf(target.layout(nodes).nodes);
+  const timeline = new TimelineBuilder(target.layout(nodes).nodes, target.workloads);
   const ended = await run({ ...options, listener: (op) => timeline.add(op) });
   const { results, proofs, directory } = ended;
-  const [evidence, { translations }] = [{ version: results.version, proofs }, target];
-  const page = renderReport({ results, evidence, timeline: timeline.timeline(), translations });
+  const evidence = { version: results.version, proofs };
+  const page = renderReport({ results, evidence, timeline: timeline.build(), target });
   writeFileSync(path.join(directory, FILES.junit), renderJunit([ended]));
   writeFileSync(path.join(directory, FILES.report), page);
   return ended;
@@ -33,7 +33,7 @@ export async function runGateAndReport(options: GateOptions, runOne = runAndRepo
   const progress = new Progress(process.stdout, process.env);
   const gate = await runGate(options, { run: runOne, progress }).finally(() => progress.release());
   writeFileSync(path.join(gate.directory, FILES.junit), renderGateJunit(gate));
-  writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate, options.target.translations));
+  writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate));
   process.stdout.write(renderGate(gate));
   const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
   if (summary !== '') appendFileSync(summary, renderSummary(gate));

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../support/directory.ts';
-import { PromiseId } from '../../chaos/core/util/promises.ts';
+import { PROMISES } from '../../chaos/lattice/promises.ts';
 import { GATE } from '../../chaos/lattice/scenarios/index.ts';
 import { LATTICE } from '../../chaos/lattice/target.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
@@ -23,7 +23,7 @@ describe('the mutants', () => {
   });
 
   it('break every promise, and have unique names', () => {
-    expect(MUTANTS.map(({ promise }) => promise)).toEqual(expect.arrayContaining([...PromiseId.options]));
+    expect(MUTANTS.map(({ promise }) => promise)).toEqual(expect.arrayContaining(Object.keys(PROMISES)));
     expect(new Set(MUTANTS.map(({ name }) => name)).size).toBe(MUTANTS.length);
   });
 

@@ -3,7 +3,7 @@
  * in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
  */
 import type { Backend } from '../../chaos/core/cluster.ts';
-import type { PromiseId } from '../../chaos/core/util/promises.ts';
+import type { PromiseId } from '../../chaos/lattice/promises.ts';
 import {
   dropsAcknowledged,
   lastWriterWins,

@@ -1,14 +1,13 @@
 /** The names of the measured times that checkers and reports look for in a history. */
 
-export const RECOVERY = 'healed → all on P2P, new writes everywhere';
 export const LONGEST_GAP = 'longest time without a successful write or probe';
-
-export function modeAfterCut(node: string, mode: string): string {
-  return `${node} cut off → sync_mode ${mode}`;
-}
 
 export function recoveryFrom(faultId: number): string {
   return `fault ${faultId} healed → all nodes are ready and serve as before`;
+}
+
+export function isRecovery(what: string): boolean {
+  return what.includes('healed → ');
 }
 
 /** The name without its node or fault: the same measurement elsewhere is one more sample of it. */

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../../test/support/directory.ts';
 import { sampleResults } from '../../../test/support/lab/sample-results.ts';
-import { RECOVERY } from '../history/measures.ts';
+import { recoveryFrom } from '../history/measures.ts';
 import { TRANSLATIONS } from '../../lattice/portuguese.ts';
 import type { Results } from './results.ts';
 import { runGateAndReport } from '../../report/write.ts';
@@ -128,10 +128,10 @@ it('shows what the checkers concluded about each promise, what is not covered, a
 it('shows the slowest recovery, even if its scenario sets no budget', async () => {
   const recovery = (ms: number, budgetMs: number | null): Partial<Results> => ({
     ...PASS,
-    measurements: [{ what: RECOVERY, from: 0, ms, budgetMs, round: 0 }],
+    measurements: [{ what: recoveryFrom(0), from: 0, ms, budgetMs, round: 0 }],
   });
   const { text } = await gateOf({ a: [recovery(8_000, 2_000)], b: [recovery(27_000, null)] });
-  expect(text).toMatch(/^healed .* 8000 ms +2000 ms +0\/1\nhealed .* 27000 ms +no budget$/m);
+  expect(text).toMatch(/^fault N healed .* 8000 ms +2000 ms +0\/1\nfault N healed .* 27000 ms +no budget$/m);
 });
 
 it.each([
@@ -180,6 +180,13 @@ async function gateOf(
   const target = {
     name,
     properties: ['P1', 'P2'],
+    promises: {
+      P1: {
+        says: 'acknowledged writes survive',
+        gap: 'no scenario kills all nodes at the moment when a writer loses its disk',
+      },
+      P2: { says: 'the nodes converge' },
+    },
     translations: TRANSLATIONS,
     gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
     environment: async () => NO_ENGINE,

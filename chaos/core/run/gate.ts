@@ -109,7 +109,7 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
     environment: (isCutOff && attempts[0]?.results.environment) || (await target.environment(backend)),
   };
   writeJson(directory, FILES.results, results);
-  return { results, attempts, properties: target.properties, directory };
+  return { results, attempts, target, directory };
 }
 
 /** The run of an entry. What the user has chosen comes before what the entry says. */

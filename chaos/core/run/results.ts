@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { NODES_MAX } from '../fault-spec.ts';
 import { Name } from '../util/files.ts';
-import { PromiseId } from '../util/promises.ts';
+
 import { Verdict } from '../verdict.ts';
 import { Schedule } from '../nemesis/schedule.ts';
 
@@ -40,7 +40,7 @@ const CheckResult = z.strictObject({
     .readonly(),
   /** by name; the name ends in the unit */
   numbers: z.record(z.string().max(100), z.number()).optional(),
-  promises: z.array(PromiseId).max(100).readonly().optional(),
+  promises: z.array(z.string().max(100)).max(100).readonly().optional(),
 });
 
 /** A checker that a scenario switches off, and why. */
@@ -218,10 +218,22 @@ export interface Attempt extends Run {
   readonly isRepeated: boolean;
 }
 
+/** What the reports say about a target, besides its results. */
+export interface TargetTexts {
+  /** default: its name */
+  readonly title?: string;
+  /** by the ids that its checkers name. `gap`: the part that its gate does not test */
+  readonly promises?: Readonly<Record<string, { readonly says: string; readonly gap?: string }>>;
+  /** how its time budgets are enforced */
+  readonly budgetsSay?: string;
+  /** its own texts in the second language of the reports, by their English text */
+  readonly translations?: Readonly<Record<string, string>>;
+}
+
 export interface Gate {
   readonly results: GateResults;
   readonly attempts: readonly Attempt[];
-  /** promises, or the names of checkers */
-  readonly properties: readonly string[];
+  /** `properties`: promises, or the names of checkers */
+  readonly target: TargetTexts & { readonly properties: readonly string[] };
   readonly directory: string;
 }

@@ -5,8 +5,8 @@
  */
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Condition, Finding, Checking, Violation } from '../../core/checker.ts';
-import { RECOVERY, seriesOf } from '../../core/history/measures.ts';
-import { limitMs } from '../budgets.ts';
+import { seriesOf } from '../../core/history/measures.ts';
+import { limitMs, RECOVERY } from '../budgets.ts';
 import type { Op, OpOf } from '../../core/history/op.ts';
 import { LAB } from '../../core/history/events.ts';
 

@@ -4,7 +4,7 @@
  */
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker } from '../../core/checker.ts';
-import type { PromiseId } from '../../core/util/promises.ts';
+import type { PromiseId } from '../promises.ts';
 import type { OpOf } from '../../core/history/op.ts';
 import { OBSERVED } from '../observations.ts';
 

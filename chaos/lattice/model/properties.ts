@@ -1,5 +1,5 @@
 /** The properties that the model judges, and what must have happened in a run for each of them to pass. */
-import type { PromiseId } from '../../core/util/promises.ts';
+import type { PromiseId } from '../promises.ts';
 
 export const PROPERTIES = {
   'lost-writes': { claim: 'no acknowledged write is lost', promises: ['P1'], needs: ['write'] },

@@ -20,8 +20,8 @@ export function said(en: string, translations: Translations): Markup {
 }
 
 /** Inside an SVG. @param lettersMax longer texts are cut */
-export function svgSaid(text: string, lettersMax = Infinity): Markup {
-  const [en, pt] = [text.slice(0, lettersMax), inPortuguese(text).slice(0, lettersMax)];
+export function svgSaid(text: string, translations: Translations, lettersMax = Infinity): Markup {
+  const [en, pt] = [text.slice(0, lettersMax), inPortuguese(text, translations).slice(0, lettersMax)];
   return en === pt ? html`${en}` : svgBoth(en, pt);
 }
 

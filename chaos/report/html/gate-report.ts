@@ -10,13 +10,14 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { LANGUAGES, renderPage } from './page.ts';
 
-export function renderGateReport(gate: Gate, translations: Translations = {}): string {
-  const { verdict, target = 'Aethel Lattice', startedAt, gateId, environment } = gate.results;
+export function renderGateReport(gate: Gate): string {
+  const { title, translations = {} } = gate.target;
+  const { verdict, target = '', startedAt, gateId, environment } = gate.results;
   return renderPage(
     `gate: ${verdict}`,
     html`<header class="top">
         <div>
-          <div class="brand">${target}</div>
+          <div class="brand">${title ?? target}</div>
           <h1>${both('Resilience gate', 'Teste de resiliência')}</h1>
           <p class="soft">${startedAt.slice(0, 19).replace('T', ' ')} UTC · <code>${gateId}</code></p>
         </div>

@@ -1,19 +1,16 @@
-/**
- * The picture of a run. Each node has a lane with its sync_mode over time, a strip coloured by its root, and a mark per
- * acknowledged write, whose height shows how long the write took to be readable on all nodes. Faults are bands over the
- * lanes they strike.
- */
-import { valueAt } from '../timeline.ts';
-import type { Band, Change, Lane, LaneMode, Mark, Timeline, Write } from '../timeline.ts';
+/** The picture of a run. Each node has a strip for each lane in which it has a state. Faults are bands over them. */
+import { hash } from 'node:crypto';
+import type { Band, Mark, Strip, Timeline } from '../timeline.ts';
 import { inPortuguese } from '../translation.ts';
+import type { Translations } from '../translation.ts';
+import { both, said, svgSaid } from './bilingual.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { clockOf, round, scaleOf, ticksOf } from './scale.ts';
 import type { Scale } from './scale.ts';
-import { svgBoth, svgSaid } from './bilingual.ts';
 
 export const WIDTH = 1_120;
-const LEFT = 96;
+const LEFT = 180;
 const RIGHT = WIDTH - 14;
 const LABELS = 46;
 /** labels above the lanes alternate between two rows, so that neighbours do not overlap */
@@ -22,32 +19,54 @@ const LETTER = 6.2;
 /** Longer labels are cut; the title has the whole text. */
 const LABEL_LETTERS = 40;
 const NAME_LETTERS = 14;
-const LANE = 68;
-const MODE = { top: 24, height: 17 };
-const ROOT = { top: 43, height: 7 };
-/** writes stand on the mode's strip */
-const WRITES = { bottom: 22, height: 18 };
-const AGREE = 26;
+const STRIP = 17;
+/** below the strips of a node, for the label of a fault */
+const GAP = 20;
 const AXIS = 26;
-/** the lowest and the highest mark: a millisecond, ten seconds */
-const LATENCY_DECADES = 4;
-/** pixels per mark; of several writes in one column only the slowest is drawn */
-const COLUMN = 2;
-/** A larger cluster shows its first lanes, and a line says so. */
-export const LANES_MAX = 40;
+/** A larger cluster shows its first nodes, and a line says so. */
+const NODES_MAX = 40;
+
+/** The strips of one node, and where they stand. */
+interface Row {
+  readonly node: string;
+  readonly strips: readonly Strip[];
+  readonly top: number;
+  readonly height: number;
+}
 
 export function timelineScale(timeline: Timeline): Scale {
   return scaleOf(timeline.from, timeline.to, LEFT, RIGHT);
 }
 
-export function renderLanes(timeline: Timeline): Markup {
+export function renderLanes(timeline: Timeline, translations: Translations): Markup {
   const scale = timelineScale(timeline);
-  const lanes = timeline.lanes.slice(0, LANES_MAX);
-  const bottom = LABELS + lanes.length * LANE + AGREE;
-  const content = html`${renderBands(timeline, lanes, scale)}
-  ${lanes.map((lane, i) => renderLane(lane, timeline, scale, LABELS + i * LANE))}
-  ${renderMarks(timeline.marks, scale, bottom - AGREE)} ${renderAgreement(lanes, scale, bottom - AGREE)}`;
-  return renderChart(scale, bottom, content);
+  const all = [...Map.groupBy(timeline.strips, ({ node }) => node)];
+  let bottom = LABELS;
+  const rows = all.slice(0, NODES_MAX).map(([node, strips]): Row => {
+    const [top, height] = [bottom, strips.length * STRIP + GAP];
+    bottom += height;
+    return { node, strips, top, height };
+  });
+  const content = html`${timeline.bands.map((band) => renderBand(band, rows, scale, translations))}
+  ${rows.map((row) => renderRow(row, scale, translations))}
+  ${renderMarks(timeline.marks, scale, bottom, translations)}`;
+  const lanes = [...new Set(timeline.strips.map(({ lane }) => lane))];
+  const legend = new Map(
+    lanes.flatMap((lane) => Object.values(lane.legend)).map((one) => [one.means, one.colour]),
+  );
+  const more = all.length - rows.length;
+  return html`<section>
+    <h2 id="lanes-title">${both('Timeline of every node', 'Linha do tempo de cada nó')}</h2>
+    <p class="note">
+      ${lanes.map(({ says }) => (says === undefined ? null : html`${said(says, translations)} `))}
+      ${more > 0 ? both(`${more} more nodes are in history.jsonl.`, `Mais ${more} nós estão em history.jsonl.`) : null}
+    </p>
+    <div class="wide">${renderChart(scale, bottom, content)}</div>
+    <p class="legend">
+      ${Array.from(legend, ([means, colour]) => html`<span><i class="c-${colour}"></i>${said(means, translations)}</span>`)}
+      <span><i class="k-band"></i>${both('fault', 'falha')}</span>
+    </p>
+  </section>`;
 }
 
 /** The frame of a timeline: its axis, and the cursor that the page's script moves. */
@@ -84,134 +103,53 @@ function axis(scale: Scale, bottom: number): Markup {
   >`;
 }
 
-function renderLane(lane: Lane, timeline: Timeline, scale: Scale, top: number): Markup {
-  const writes = timeline.writes.filter((write) => write.node === lane.node);
+function renderRow({ node, strips, top }: Row, scale: Scale, translations: Translations): Markup {
   return html`<g class="lane">
-    <text class="name" x="${LEFT - 10}" y="${top + MODE.top + 13}">${lane.node.slice(-NAME_LETTERS)}</text>
-    ${modeRuns(lane.reads ?? [], scale).map(
-      ({ from, to, value }) =>
-        html`<rect
-          class="m-${value}"
-          x="${scale.x(from)}"
-          y="${top + ROOT.top}"
-          width="${round(scale.x(to) - scale.x(from))}"
-          height="${ROOT.height}"
-        />`,
-    )}
-    ${modeRuns(lane.modes, scale).map(({ from, to, value }) => renderMode(value, scale.x(from), scale.x(to), top))}
-    ${rootRuns(lane.roots, scale).map(
-      ({ x, width, root }) =>
-        html`<rect
-          x="${x}"
-          y="${top + ROOT.top}"
-          width="${width}"
-          height="${ROOT.height}"
-          fill="${rootColour(root)}"
-        />`,
-    )}
-    ${writeMarks(writes, scale, top)}
+    <text class="node" x="0" y="${top + 15}">${node.slice(-NAME_LETTERS)}</text>
+    ${strips.map((strip, i) => renderStrip(strip, scale, top + 3 + i * STRIP, translations))}
   </g>`;
 }
 
-interface Run<T> {
-  readonly from: number;
-  readonly to: number;
-  readonly value: T;
-}
-
-function modeRuns(changes: Lane['modes'], scale: Scale): readonly Run<LaneMode>[] {
-  return changes.map(({ at, value }, i) => ({ from: at, to: changes[i + 1]?.at ?? scale.to, value }));
-}
-
-function renderMode(mode: LaneMode, from: number, to: number, top: number): Markup {
-  const width = round(Math.max(0.6, to - from));
-  const label =
-    width < 34
-      ? null
-      : html`<text class="mode" x="${from + 6}" y="${top + MODE.top + 12.5}"
-          >${mode === 'down' ? svgBoth('down', 'fora do ar') : mode}</text
-        >`;
-  return html`<rect
-      class="m-${mode}"
-      x="${from}"
-      y="${top + MODE.top}"
-      width="${width}"
-      height="${MODE.height}"
-    />${label}`;
-}
-
-/** One rectangle per run of pixels with the same root. */
-function rootRuns(
-  roots: readonly Change<string>[],
-  scale: Scale,
-): readonly { readonly x: number; readonly width: number; readonly root: string }[] {
-  const runs: { x: number; width: number; root: string }[] = [];
-  for (let x = scale.left; x < scale.right; x += 1) {
-    const root = valueAt(roots, scale.at(x + 0.5)) ?? '';
-    const last = runs.at(-1);
-    if (last?.root === root) last.width += 1;
-    else runs.push({ x, width: 1, root });
-  }
-  return runs.filter(({ root }) => root !== '');
-}
-
-/** Equal roots have equal colours; different roots most likely differ in colour. */
-function rootColour(root: string): string {
-  const hue = Number.parseInt(root.slice(0, 4), 16) % 360;
-  const light = 42 + (Number.parseInt(root.slice(4, 6), 16) % 26);
-  return Number.isNaN(hue) || Number.isNaN(light) ? 'var(--line)' : `hsl(${hue} 62% ${light}%)`;
-}
-
-function writeMarks(writes: readonly Write[], scale: Scale, top: number): readonly Markup[] {
-  const slowest = new Map<number, Write>();
-  for (const write of writes) {
-    const column = Math.floor(scale.x(write.ackedAt) / COLUMN);
-    const other = slowest.get(column);
-    if (other === undefined || latency(write) > latency(other)) slowest.set(column, write);
-  }
-  return [...slowest.values()].map((write) => {
-    const x = scale.x(write.ackedAt);
-    const foot = top + WRITES.bottom;
-    if (write.tookMs === null)
-      return html`<path class="unseen" d="M${x} ${foot}l-4 -8h8z" data-at="${round(write.ackedAt)}"
-        ><title>${write.key}</title></path
-      >`;
-    const height = round(
-      2 + (WRITES.height - 2) * Math.min(1, Math.log10(Math.max(1, write.tookMs)) / LATENCY_DECADES),
-    );
-    return html`<line
-      class="${write.tookMs > 1_000 ? 'write slow' : 'write'}"
-      x1="${x}"
-      x2="${x}"
-      y1="${foot}"
-      y2="${round(foot - height)}"
-      ><title>${write.key}: ${Math.round(write.tookMs)} ms</title></line
-    >`;
+function renderStrip({ lane, changes }: Strip, scale: Scale, y: number, translations: Translations): Markup {
+  // Of the changes within one pixel, only the first and the last are drawn.
+  const pixels = changes.map(({ at }) => Math.floor(scale.x(at)));
+  const shown = changes.filter((_, i) => pixels[i] !== pixels[i - 1] || pixels[i] !== pixels[i + 1]);
+  const boxes = shown.map(({ at, state }, i) => {
+    if (state === '') return null;
+    const x = scale.x(at);
+    const width = round(Math.max(0.6, scale.x(shown[i + 1]?.at ?? scale.to) - x));
+    const known = Object.hasOwn(lane.legend, state) ? lane.legend[state] : undefined;
+    const paint = known === undefined ? html`fill="${colourOf(state)}"` : html`class="c-${known.colour}"`;
+    const hasRoom = known !== undefined && width > 12 + LETTER * lettersOf(known.means, translations);
+    return html`<rect ${paint} x="${x}" y="${y}" width="${width}" height="${STRIP - 2}" />${
+        hasRoom
+          ? html`<text class="state" x="${x + 6}" y="${y + 11.5}"
+              >${svgSaid(known.means, translations)}</text
+            >`
+          : null
+      }`;
   });
+  const name = svgSaid(lane.name, translations, NAME_LETTERS);
+  return html`<text class="name" x="${LEFT - 8}" y="${y + 12}">${name}</text>${boxes}`;
 }
 
-function latency(write: Write): number {
-  return write.tookMs ?? Infinity;
+/** Different states most likely differ in colour. */
+function colourOf(state: string): string {
+  const digest = hash('sha256', state, 'buffer');
+  return `hsl(${digest.readUInt16BE() % 360} 62% ${42 + (digest.readUInt8(2) % 26)}%)`;
 }
 
-function renderBands(timeline: Timeline, lanes: readonly Lane[], scale: Scale): readonly Markup[] {
-  return timeline.bands.map((band) => {
-    const struck = lanes.flatMap((lane, i) =>
-      band.nodes.length === 0 || band.nodes.includes(lane.node) ? [i] : [],
-    );
-    const x = scale.x(band.from);
-    const width = round(Math.max(1.5, scale.x(band.to ?? scale.to) - x));
-    return html`<g class="band"
-      ><title>${titleOf(band)}</title>
-      ${struck.map((i) => html`<rect x="${x}" y="${LABELS + i * LANE + 2}" width="${width}" height="${LANE - 6}" />`)}
-      ${struck.slice(0, 1).map((i) => bandLabel(band.label, x, LABELS + i * LANE + LANE - 6))}
-    </g>`;
-  });
-}
-
-function bandLabel(label: string, x: number, y: number): Markup {
-  const left = round(Math.min(x + 5, RIGHT - 6 * lettersOf(label)));
-  return html`<text x="${left}" y="${y}">${svgSaid(label)}</text>`;
+function renderBand(band: Band, rows: readonly Row[], scale: Scale, translations: Translations): Markup {
+  const affected = rows.filter(({ node }) => band.nodes.length === 0 || band.nodes.includes(node));
+  const x = scale.x(band.from);
+  const width = round(Math.max(1.5, scale.x(band.to ?? scale.to) - x));
+  const left = round(Math.min(x + 5, RIGHT - 6 * lettersOf(band.label, translations)));
+  const label = svgSaid(band.label, translations);
+  return html`<g class="band"
+    ><title>${titleOf(band)}</title>
+    ${affected.map(({ top, height }) => html`<rect x="${x}" y="${top}" width="${width}" height="${height - 3}" />`)}
+    ${affected.slice(0, 1).map(({ top, height }) => html`<text x="${left}" y="${top + height - 6}">${label}</text>`)}
+  </g>`;
 }
 
 function titleOf({ label, from, to, nodes }: Band): string {
@@ -220,15 +158,20 @@ function titleOf({ label, from, to, nodes }: Band): string {
 }
 
 /** The label's length in the language in which it is longer. */
-function lettersOf(label: string): number {
-  return Math.max(label.length, inPortuguese(label).length);
+function lettersOf(label: string, translations: Translations): number {
+  return Math.max(label.length, inPortuguese(label, translations).length);
 }
 
-function renderMarks(marks: readonly Mark[], scale: Scale, bottom: number): readonly Markup[] {
+function renderMarks(
+  marks: readonly Mark[],
+  scale: Scale,
+  bottom: number,
+  translations: Translations,
+): readonly Markup[] {
   const ends = ROWS.map(() => -Infinity);
   return marks.map(({ at, label, node }) => {
     const x = scale.x(at);
-    const half = (Math.min(lettersOf(label), LABEL_LETTERS) * LETTER) / 2;
+    const half = (Math.min(lettersOf(label, translations), LABEL_LETTERS) * LETTER) / 2;
     const row = Math.max(
       0,
       ends.findIndex((end) => end < x - half),
@@ -240,40 +183,8 @@ function renderMarks(marks: readonly Mark[], scale: Scale, bottom: number): read
       ><line x1="${x}" x2="${x}" y1="${LABELS - 14}" y2="${bottom}" /><text
         x="${middle}"
         y="${ROWS[row] ?? 0}"
-        >${svgSaid(label, LABEL_LETTERS)}</text
+        >${svgSaid(label, translations, LABEL_LETTERS)}</text
       ></g
     >`;
   });
-}
-
-/** The number of different roots over time, among the nodes that answer. */
-function renderAgreement(lanes: readonly Lane[], scale: Scale, top: number): Markup | null {
-  if (lanes.every(({ roots }) => roots.length === 0)) return null;
-  const runs: { x: number; width: number; roots: number }[] = [];
-  for (let x = scale.left; x < scale.right; x += 1) {
-    const at = scale.at(x + 0.5);
-    const here = lanes
-      .filter((lane) => valueAt(lane.modes, at) !== 'down')
-      .map((lane) => valueAt(lane.roots, at) ?? '');
-    const roots = new Set(here.filter((root) => root !== '')).size;
-    const last = runs.at(-1);
-    if (last?.roots === roots) last.width += 1;
-    else runs.push({ x, width: 1, roots });
-  }
-  const highest = Math.max(2, ...runs.map(({ roots }) => roots));
-  return html`<g class="agree">
-    <text class="name" x="${LEFT - 10}" y="${top + 15}">${svgBoth('roots', 'raízes')}</text>
-    ${runs
-      .filter(({ roots }) => roots > 0)
-      .map(({ x, width, roots }) => {
-        const height = round(5 + (13 * (roots - 1)) / (highest - 1));
-        return html`<rect
-          class="${roots === 1 ? 'one' : 'many'}"
-          x="${x}"
-          y="${round(top + 20 - height)}"
-          width="${width}"
-          height="${height}"
-        />`;
-      })}
-  </g>`;
 }

@@ -5,7 +5,6 @@ import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { clockOf, round, ticksOf } from './scale.ts';
 import { svgBoth } from './bilingual.ts';
-import { BUDGETS_MS } from '../../lattice/budgets.ts';
 
 const TOP = 10;
 const HEIGHT = 150;
@@ -14,7 +13,7 @@ const DECADES = [1, 10, 100, 1_000, 10_000];
 /** pixels per cell; each cell has one dot, however many writes are in it */
 const CELL = 3;
 
-export function renderLatencies(timeline: Timeline): Markup {
+export function renderLatencies(timeline: Timeline, budgetMs: number): Markup {
   const scale = timelineScale(timeline);
   const y = (ms: number): number =>
     round(BOTTOM - (Math.log10(Math.min(Math.max(ms, 1), 10_000)) / 4) * HEIGHT);
@@ -55,15 +54,9 @@ export function renderLatencies(timeline: Timeline): Markup {
             height="${HEIGHT}"
         /></g>`,
     )}
-    <line
-      class="budget"
-      x1="${scale.left}"
-      x2="${scale.right}"
-      y1="${y(BUDGETS_MS.gossip)}"
-      y2="${y(BUDGETS_MS.gossip)}"
-    />
-    <text class="budget" x="${scale.right - 4}" y="${y(BUDGETS_MS.gossip) - 4}">
-      ${svgBoth('gossip budget p99, 100 ms', 'meta do gossip p99, 100 ms')}
+    <line class="budget" x1="${scale.left}" x2="${scale.right}" y1="${y(budgetMs)}" y2="${y(budgetMs)}" />
+    <text class="budget" x="${scale.right - 4}" y="${y(budgetMs) - 4}">
+      ${svgBoth(`budget p99, ${budgetMs} ms`, `meta p99, ${budgetMs} ms`)}
     </text>
     ${[...cells.values()].map(
       (cell) =>

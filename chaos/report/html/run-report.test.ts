@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { sampleProofs, sampleResults, sampleTimeline } from '../../../test/support/lab/sample-results.ts';
 import { renderReport } from './run-report.ts';
-import { TimelineOf } from '../timeline-of.ts';
+import { outcomeLane } from '../../core/lane.ts';
+import { TimelineBuilder } from '../timeline.ts';
 import { volume } from '../../../test/support/volume.ts';
 
 const HOSTILE = `"'></title></style></script><script>alert(1)</script><img src=x onerror=alert(1)>&\u202e\u0000\ud800`;
@@ -26,7 +27,7 @@ describe('report.html', () => {
   });
 
   it('shows how the nodes of a target file answered, and what was not checked', () => {
-    const drawn = new TimelineOf(['db']);
+    const drawn = new TimelineBuilder(['db'], [{ lanes: [outcomeLane('adapter.add')] }]);
     for (const [op, type] of [
       [1, 'ok'],
       [2, 'info'],
@@ -39,10 +40,11 @@ describe('report.html', () => {
     const text = renderReport({
       results: { ...sampleResults(), target: 'shop', exceptions },
       evidence: { version: 1, proofs: [] },
-      timeline: drawn.timeline(),
+      timeline: drawn.build(),
     });
-    expect(text).toMatch(/class="m-ok".*class="m-info".*availability.*not checked.*no node runs/s);
-    expect(text).not.toContain('Merkle');
+    expect(text).toMatch(/class="c-green".*class="c-red".*availability.*not checked.*no node runs/s);
+    expect(text).toContain('shop ·');
+    expect(text).not.toMatch(/lattice|p2p|readable/i);
   });
 
   it('shows the verdict before anything else, and why', () => {
@@ -90,7 +92,7 @@ describe('report.html', () => {
 
   it('is empty, not broken, where nothing happened', () => {
     const results = { ...sampleResults(), nodes: [], measurements: [], checks: [] };
-    const timeline = { from: 0, to: 1, lanes: [], bands: [], marks: [], writes: [] };
+    const timeline = { from: 0, to: 1, strips: [], budgetMs: 100, bands: [], marks: [], writes: [] };
     expect(renderReport({ results, evidence: { version: 1, proofs: [] }, timeline })).not.toMatch(
       /NaN|undefined|Infinity/,
     );
@@ -148,10 +150,17 @@ function hostileReport(text: string): string {
     },
     timeline: {
       ...timeline,
-      lanes: timeline.lanes.map((lane) => ({ ...lane, node: text, roots: [{ at: 0, value: text }] })),
+      strips: timeline.strips.map(() => ({
+        node: text,
+        lane: { name: text, says: text, legend: { up: { colour: 'green', means: text.slice(0, 20) } } },
+        changes: [
+          { at: 0, state: 'up' },
+          { at: 9_000, state: text },
+        ],
+      })),
       bands: timeline.bands.map((band) => ({ ...band, label: text, nodes: [text] })),
       marks: timeline.marks.map((mark) => ({ ...mark, label: text })),
-      writes: timeline.writes.map((write) => ({ ...write, key: text, node: text })),
+      writes: timeline.writes.map((write) => ({ ...write, key: text })),
     },
   });
 }

@@ -1,12 +1,11 @@
 /** report.html: the verdict of one run, then its timeline, then every measurement, claim and proof. */
-import { isOfTarget } from '../../core/run/results.ts';
-import type { EvidenceFile, Results } from '../../core/run/results.ts';
+
+import type { EvidenceFile, Results, TargetTexts } from '../../core/run/results.ts';
 import { quantile } from '../../core/util/quantile.ts';
 import type { Timeline } from '../timeline.ts';
-import type { Translations } from '../translation.ts';
 import { renderEnvironment } from './environment.ts';
 import { renderLatencies } from './latencies.ts';
-import { LANES_MAX, renderLanes } from './lanes.ts';
+import { renderLanes } from './lanes.ts';
 import { html } from './markup.ts';
 import type { Markup } from './markup.ts';
 import { LANGUAGES, renderPage } from './page.ts';
@@ -17,27 +16,28 @@ export interface ReportOf {
   readonly results: Results;
   readonly evidence: EvidenceFile;
   readonly timeline: Timeline;
-  readonly translations?: Translations | undefined;
+  readonly target?: TargetTexts;
 }
 
 export function renderReport(report: ReportOf): string {
-  const { results, evidence, timeline, translations = {} } = report;
-  const pictures = isOfTarget(results)
-    ? answers(timeline)
-    : html`${picture(timeline)} ${latencies(timeline)}`;
+  const { results, evidence, timeline, target = {} } = report;
+  const { translations = {} } = target;
+  const pictures = html`${renderLanes(timeline, translations)} ${latencies(timeline)}`;
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
-    html`${head(results, translations)}${verdict(results)}${figures(report)}${pictures}
-    ${renderMeasurements(results, translations)}${renderChecks(results, timeline, translations)}
+    html`${head(results, target)}${verdict(results)}${figures(report)}${pictures}
+    ${renderMeasurements(results, target)}${renderChecks(results, timeline, translations)}
     ${renderEvidence(evidence.proofs)}${renderEnvironment(results)}${guide()}`,
   );
 }
 
-function head(results: Results, translations: Translations): Markup {
+function head(results: Results, { title, translations = {} }: TargetTexts): Markup {
   const { scenario, says, backend, nodes, seed, rounds, startedAt, runId } = results;
   return html`<header class="top">
     <div>
-      <div class="brand">Aethel Lattice · ${both('resilience report', 'relatório de resiliência')}</div>
+      <div class="brand">
+        ${title ?? results.target ?? ''} · ${both('resilience report', 'relatório de resiliência')}
+      </div>
       <h1>${scenario}</h1>
       <p class="soft">${said(says, translations)}</p>
       <p class="soft">
@@ -79,14 +79,15 @@ function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup 
       <dt>${label}</dt>
       <dd>${value}</dd>
     </div>`;
+  const lost = results.checks.find(({ checker }) => checker.endsWith('lost-writes'));
   const spread = [
     figure(both('readable everywhere, median', 'legível em todos, mediana'), timeOf(0.5)),
     figure(both('readable everywhere, p99', 'legível em todos, p99'), timeOf(0.99)),
   ];
   return html`<dl class="figures">
     ${figure(both('calls that succeeded', 'chamadas bem-sucedidas'), String(results.calls.ok))}
-    ${figure(both('writes lost', 'escritas perdidas'), lostOf(results))}
-    ${isOfTarget(results) ? null : spread}
+    ${lost === undefined ? null : figure(both('writes lost', 'escritas perdidas'), lostOf(lost))}
+    ${timeline.budgetMs === null ? null : spread}
     ${figure(both('claims that held', 'afirmações confirmadas'), share(claims))}
     ${figure(both('fault checks that held', 'verificações das falhas'), share(proven))}
     ${figure(both('run time', 'duração'), `${(results.tookMs / 1000).toFixed(1)} s`)}
@@ -94,76 +95,13 @@ function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup 
 }
 
 /** `?` where the checker came to no verdict. */
-function lostOf({ checks }: Results): string {
-  const check = checks.find(({ checker }) => checker.endsWith('lost-writes'));
-  const lost = check?.numbers?.['lost'];
-  return check === undefined || check.verdict === 'unknown' || lost === undefined ? '?' : String(lost);
+function lostOf(check: Results['checks'][number]): string {
+  const lost = check.numbers?.['lost'];
+  return check.verdict === 'unknown' || lost === undefined ? '?' : String(lost);
 }
 
-function answers(timeline: Timeline): Markup {
-  return html`<section>
-    <h2 id="lanes-title">${both('What each node answered', 'O que cada nó respondeu')}</h2>
-    <p class="note">
-      ${both(
-        'One lane per node. The wide strip shows writes, or the steady probe. The thin strip shows reads.',
-        'Uma faixa por nó. A barra larga mostra as escritas, ou a sonda. A barra fina mostra as leituras.',
-      )}
-    </p>
-    <div class="wide">${renderLanes(timeline)}</div>
-    <p class="legend">
-      <span><i style="background:var(--p2p)"></i>${both('succeeded', 'bem-sucedida')}</span>
-      <span><i style="background:var(--none)"></i>${both('outcome unknown', 'resultado desconhecido')}</span>
-      <span
-        ><i style="background:var(--down)"></i
-        >${both('refused or unanswered', 'recusada ou sem resposta')}</span
-      >
-      <span><i class="k-band"></i>${both('fault', 'falha')}</span>
-    </p>
-  </section>`;
-}
-
-function picture(timeline: Timeline): Markup {
-  const more = timeline.lanes.length - LANES_MAX;
-  return html`<section>
-    <h2 id="lanes-title">${both('Mode and state of every node', 'Modo e estado de cada nó')}</h2>
-    <p class="note">
-      ${both(
-        `One lane per node. The wide strip shows the sync_mode that the node reports. The thin strip below shows
-        its Merkle root as a colour: nodes with the same colour have the same state. Each stroke above is an
-        acknowledged write; a taller stroke took longer to be readable on all nodes.`,
-        `Uma faixa por nó. A barra larga mostra o sync_mode que o nó informa. A barra fina mostra sua raiz de
-        Merkle como cor: nós da mesma cor têm o mesmo estado. Cada traço acima é uma escrita confirmada; quanto
-        mais alto, mais tempo ela levou para ser legível em todos os nós.`,
-      )}
-    </p>
-    <div class="wide">${renderLanes(timeline)}</div>
-    ${
-      more > 0
-        ? html`<p class="note">
-            ${both(`${more} more nodes are in history.jsonl.`, `Mais ${more} nós estão em history.jsonl.`)}
-          </p>`
-        : null
-    }
-    <p class="legend">
-      <span><i style="background:var(--p2p)"></i>P2P</span
-      ><span><i style="background:var(--http)"></i>HTTP</span
-      ><span><i style="background:var(--none)"></i>NONE</span
-      ><span><i style="background:var(--down)"></i>${both('does not answer', 'não responde')}</span
-      ><span><i class="k-band"></i>${both('fault', 'falha')}</span
-      ><span><i class="k-root"></i>${both('root', 'raiz')}</span
-      ><span
-        ><i class="k-write"></i>${both(
-          'write (1 ms to 10 s, logarithmic; red above 1 s)',
-          'escrita (1 ms a 10 s, logarítmico; vermelho acima de 1 s)',
-        )}</span
-      ><span
-        >${both('bottom row: number of different roots', 'linha inferior: número de raízes diferentes')}</span
-      >
-    </p>
-  </section>`;
-}
-
-function latencies(timeline: Timeline): Markup {
+function latencies(timeline: Timeline): Markup | null {
+  if (timeline.budgetMs === null) return null;
   const unseen = timeline.writes.filter(({ tookMs }) => tookMs === null).length;
   return html`<section>
     <h2 id="latencies-title">
@@ -186,7 +124,7 @@ function latencies(timeline: Timeline): Markup {
         }`,
       )}
     </p>
-    <div class="wide">${renderLatencies(timeline)}</div>
+    <div class="wide">${renderLatencies(timeline, timeline.budgetMs)}</div>
   </section>`;
 }
 

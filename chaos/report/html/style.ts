@@ -2,11 +2,11 @@
 export const STYLE = `
 :root{color-scheme:light dark;--ink:#16202b;--soft:#5a6875;--faint:#8794a1;--line:#dde3e9;--ground:#f6f8fa;
 --card:#fff;
---p2p:#1f8a70;--http:#d9922b;--none:#c0392b;--down:#9aa5b1;--band:#7d4ac733;--bandline:#7d4ac7;--good:#1b7f5f;
+--green:#1f8a70;--amber:#d9922b;--red:#c0392b;--grey:#9aa5b1;--band:#7d4ac733;--bandline:#7d4ac7;--good:#1b7f5f;
 --bad:#b3261e;--unsure:#9a6700;--focus:#2f6fde}
 @media (prefers-color-scheme:dark){:root{--ink:#e6ebf0;--soft:#a3b0bd;--faint:#7b8794;--line:#2c3743;--ground:#11171d;
 --card:#182028;
---p2p:#2ea583;--http:#dd9a3c;--none:#e05a4e;--down:#5c6875;--band:#a37bee3d;--bandline:#b394f5;--good:#4cc79d;
+--green:#2ea583;--amber:#dd9a3c;--red:#e05a4e;--grey:#5c6875;--band:#a37bee3d;--bandline:#b394f5;--good:#4cc79d;
 --bad:#ff8a80;--unsure:#e3b341;--focus:#6ea8fe}}
 *{box-sizing:border-box}
 body{margin:0;background:var(--ground);color:var(--ink);
@@ -63,26 +63,23 @@ overflow-wrap:anywhere}
 button.jump.plain{color:inherit}
 svg{display:block;width:100%;height:auto;min-width:760px}
 svg text{font:11.5px system-ui,-apple-system,"Segoe UI",Roboto,"Noto Sans",sans-serif;fill:var(--soft)}
-svg .name{text-anchor:end;fill:var(--ink)}
+svg .name{text-anchor:end}svg .node{fill:var(--ink);font-weight:600}
 .axis line{stroke:var(--line);stroke-width:1}
-.axis text{text-anchor:middle}.axis text.name{text-anchor:end;fill:var(--soft)}
-text.mode{fill:#fff;font-weight:600;font-size:11px}
-.m-P2P,.m-ok{fill:var(--p2p)}.m-HTTP{fill:var(--http)}.m-NONE,.m-info{fill:var(--none)}
-.m-down,.m-fail{fill:var(--down);opacity:.55}
-.write{stroke:var(--soft);stroke-width:1.3}.slow{stroke:var(--bad)}.unseen{fill:var(--bad)}
+.axis text{text-anchor:middle}.axis text.name{text-anchor:end}
+text.state{fill:#fff;font-weight:600;font-size:11px}
+.c-green{--c:var(--green)}.c-amber{--c:var(--amber)}.c-red{--c:var(--red)}.c-grey{--c:var(--grey)}
+.lane rect[class]{fill:var(--c)}
 .band rect{fill:var(--band);stroke:var(--bandline);stroke-width:.8;stroke-dasharray:3 2}
 .band text{fill:var(--bandline);font-weight:600}
 .mark line{stroke:var(--soft);stroke-dasharray:2 3}.mark text{text-anchor:middle}
-.agree .one{fill:var(--p2p);opacity:.55}.agree .many{fill:var(--http)}
 .cursor line{stroke:var(--focus);stroke-width:2}.cursor text{fill:var(--focus);font-weight:700;text-anchor:middle}
-.dot{fill:var(--p2p);opacity:.7}
+.dot{fill:var(--green);opacity:.7}
 line.budget{stroke:var(--bad);stroke-dasharray:5 4}text.budget{text-anchor:end;fill:var(--bad)}
 .meter{height:8px;border-radius:4px;background:var(--line);overflow:hidden;margin-top:7px}
 .meter i{display:block;height:100%;background:var(--good)}.meter.over i{background:var(--bad)}
 .legend{display:flex;flex-wrap:wrap;gap:4px 18px;font-size:13px;color:var(--soft);margin:8px 0 0}
-.legend i{display:inline-block;width:14px;height:10px;border-radius:2px;margin-right:6px;vertical-align:0}
-.legend .k-root{background:linear-gradient(90deg,#c95,#59c,#5a7)}.legend .k-band{background:var(--band);
-border:1px dashed var(--bandline)}.legend .k-write{width:2px;height:12px;background:var(--soft)}
+.legend i{display:inline-block;width:14px;height:10px;border-radius:2px;margin-right:6px;background:var(--c)}
+.legend .k-band{background:var(--band);border:1px dashed var(--bandline)}
 details summary{cursor:pointer;font-weight:600;padding:6px 0}
 .facts{display:grid;grid-template-columns:max-content 1fr;gap:4px 18px;font-size:14px;margin:0}
 .facts dt{color:var(--soft)}.facts dd{margin:0;overflow-wrap:anywhere}
@@ -90,7 +87,7 @@ footer{font-size:13px;color:var(--soft)}
 @media (max-width:640px){main{padding:16px 12px}section{padding:14px}.verdict{flex-direction:column;
 align-items:flex-start;gap:8px}}
 @media print{:root{color-scheme:light;--ink:#000;--soft:#444;--faint:#666;--line:#ccc;--ground:#fff;--card:#fff;
---p2p:#1f8a70;--http:#d9922b;--none:#c0392b;--down:#9aa5b1;--band:#7d4ac733;--bandline:#7d4ac7;--good:#1b7f5f;
+--green:#1f8a70;--amber:#d9922b;--red:#c0392b;--grey:#9aa5b1;--band:#7d4ac733;--bandline:#7d4ac7;--good:#1b7f5f;
 --bad:#b3261e;--unsure:#9a6700}
 @page{size:A4 landscape;margin:12mm}*{print-color-adjust:exact;-webkit-print-color-adjust:exact}
 main{max-width:none;padding:0}.languages{display:none}section,.verdict,.figures div{break-inside:avoid}

@@ -1,7 +1,7 @@
 /** The tables of a report: measurements, claims, and the evidence of the faults. */
 import type { Violation } from '../../core/checker.ts';
-import { isOfTarget } from '../../core/run/results.ts';
-import type { Proof, Results } from '../../core/run/results.ts';
+
+import type { Proof, Results, TargetTexts } from '../../core/run/results.ts';
 import type { Timeline } from '../timeline.ts';
 import type { Translations } from '../translation.ts';
 import { html } from './markup.ts';
@@ -11,22 +11,16 @@ import { both, CHECK_WORDS, milliseconds, said } from './bilingual.ts';
 /** Longer tables are cut; results.json has all rows. */
 const ROWS_MAX = 400;
 
-const ABOUT_BUDGETS = html`<p class="note">
-  ${both(
-    `Budgets are 99th percentiles on a quiet machine. In the simulator, any miss fails. Real nodes fail only beyond a
-        generous limit, or with --strict-timing if more than one sample in 20 misses.`,
-    `As metas são percentis 99 em uma máquina sem outra carga. No simulador, qualquer excesso reprova. Nós reais só são
-        reprovados acima de um limite generoso, ou com --strict-timing se mais de uma amostra em 20 exceder a meta.`,
-  )}
-</p>`;
-
-export function renderMeasurements(results: Results, translations: Translations): Markup | null {
+export function renderMeasurements(
+  results: Results,
+  { budgetsSay, translations = {} }: TargetTexts,
+): Markup | null {
   const { measurements: all, rounds } = results;
   if (all.length === 0) return null;
   const shown = all.slice(0, ROWS_MAX);
   return html`<section class="long">
     <h2>${both('Measured times and budgets', 'Tempos medidos e metas')}</h2>
-    ${isOfTarget(results) ? null : ABOUT_BUDGETS}
+    ${budgetsSay === undefined ? null : html`<p class="note">${said(budgetsSay, translations)}</p>`}
     <div class="wide">
       <table>
         <thead>

@@ -4,6 +4,7 @@ import { budgetOf } from '../../core/history/properties.ts';
 import type { Claims } from '../../core/history/properties.ts';
 import { sometimes } from '../../core/checker.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
+import { outcomeLane } from '../../core/lane.ts';
 import { conservation, linearizableBank } from './bank.ts';
 import { succeededLate } from './conditions.ts';
 import { convergence, noLostWrites } from './finals.ts';
@@ -11,6 +12,9 @@ import { observing } from './observed.ts';
 import type { Observed } from './observed.ts';
 import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
 import { availability, recovery } from './times.ts';
+
+/** Other kinds of call fail by design, such as a swap. */
+export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(outcomeLane);
 
 /** These need an adapter with `transfer` and `balances`. */
 export const OF_BANK: readonly Checker[] = [

@@ -89,32 +89,22 @@ export function sampleProofs(): readonly Proof[] {
 }
 
 export function sampleTimeline(): Timeline {
-  const root = (digits: string): string => digits.padEnd(16, '0');
+  const lane = { name: 'mode', legend: { up: { colour: 'green', means: 'serves' } } } as const;
+  const changes = [
+    { at: 0, state: 'up' },
+    { at: 5_500, state: 'unlisted' },
+  ];
   return {
     from: 0,
     to: 15_000,
-    lanes: ['node1', 'node2', 'node3'].map((node) => ({
-      node,
-      modes:
-        node === 'node2'
-          ? [
-              { at: 0, value: 'P2P' },
-              { at: 5_500, value: 'HTTP' },
-              { at: 11_000, value: 'P2P' },
-            ]
-          : [{ at: 0, value: 'P2P' }],
-      roots: [
-        { at: 0, value: root('1a2b3c') },
-        { at: 7_000, value: root(node === 'node2' ? '778899' : '4d5e6f') },
-        { at: 12_000, value: root('abcdef') },
-      ],
-    })),
+    budgetMs: 100,
+    strips: ['node1', 'node2', 'node3'].map((node) => ({ node, lane, changes })),
     bands: [{ from: 5_000, to: 10_000, label: 'P2P cut', nodes: ['node2'] }],
     marks: [{ at: 4_000, label: 'steady', node: '' }],
     writes: [
-      { key: 'fact/node1/00000001', node: 'node1', ackedAt: 2_000, tookMs: null },
-      { key: 'fact/node1/00000002', node: 'node1', ackedAt: 3_000, tookMs: 12 },
-      { key: 'fact/node2/00000003', node: 'node2', ackedAt: 6_000, tookMs: 1_400 },
+      { key: 'fact/node1/00000001', ackedAt: 2_000, tookMs: null },
+      { key: 'fact/node1/00000002', ackedAt: 3_000, tookMs: 12 },
+      { key: 'fact/node2/00000003', ackedAt: 6_000, tookMs: 1_400 },
     ],
   };
 }

@@ -1,13 +1,13 @@
-import { valueAt } from './timeline.ts';
-import { TimelineOf } from './timeline-of.ts';
+import { LATTICE } from '../lattice/target.ts';
+import { TimelineBuilder } from './timeline.ts';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import { isolate } from '../core/grudges.ts';
 import { OBSERVED } from '../lattice/observations.ts';
 
 function timelineOf(story: Story) {
-  const drawn = new TimelineOf(NODES);
+  const drawn = new TimelineBuilder(NODES, LATTICE.workloads);
   for (const op of story.lines) drawn.add(op);
-  return drawn.timeline();
+  return drawn.build();
 }
 
 describe('a timeline', () => {
@@ -19,7 +19,7 @@ describe('a timeline', () => {
     story.write('a', 200, 'fact/a/00000002', 'y');
     story.seen('b', 220, 'fact/a/00000002');
     const [first, second] = timelineOf(story).writes;
-    expect(first).toMatchObject({ node: 'a', tookMs: 180 - (first?.ackedAt ?? 0) });
+    expect(first).toMatchObject({ tookMs: 180 - (first?.ackedAt ?? 0) });
     expect(second?.tookMs).toBeNull();
   });
 
@@ -37,12 +37,13 @@ describe('a timeline', () => {
     ]);
   });
 
-  it('keeps what a lane says now, however often it has changed', () => {
-    const drawn = new TimelineOf(NODES);
+  it('keeps what a lane says now, however often it has changed, and has no empty strips', () => {
+    const drawn = new TimelineBuilder(NODES, LATTICE.workloads);
     for (let at = 0; at < 50_000; at += 1) drawn.add({ ...OBSERVED.root.op(at.toString(16), 'a'), time: at });
-    const roots = drawn.timeline().lanes[0]?.roots ?? [];
-    expect(roots.length).toBeLessThanOrEqual(20_001);
-    expect(valueAt(roots, 49_999)).toBe((49_999).toString(16));
-    expect(valueAt(roots, 20_000)).not.toBeNull();
+    const [strip, ...others] = drawn.build().strips;
+    expect(others).toEqual([]);
+    expect(strip?.changes.length).toBeLessThanOrEqual(20_001);
+    expect(strip?.changes.at(-1)?.state).toBe((49_999).toString(16));
+    expect(strip?.changes[0]?.at).toBe(0);
   });
 });

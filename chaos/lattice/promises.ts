@@ -1,0 +1,27 @@
+/** The promises of DESIGN section 1. Checkers name those that they test, and the gate's table has a column for each. */
+export const PROMISES = {
+  P1: {
+    says: 'acknowledged writes survive',
+    gap: 'no scenario kills all nodes at the moment when a writer loses its disk',
+  },
+  P2: { says: 'the nodes converge' },
+  P3: { says: 'the mode is honest' },
+  P4: { says: 'one lung is enough' },
+  P5: { says: 'no conflict is swallowed' },
+  P6: {
+    says: 'only members take part',
+    gap: 'only one member lies; no member is revoked (`test/lab/adversaries` does that)',
+  },
+  P7: { says: 'bad input changes nothing' },
+  P8: { says: 'a root means something' },
+  P9: {
+    says: 'stored data stays',
+    gap: 'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge',
+  },
+  P10: {
+    says: 'traffic and reads are private',
+    gap: 'only the traffic between members is checked; closed reads and TLS of the API are not',
+  },
+};
+
+export type PromiseId = keyof typeof PROMISES;
