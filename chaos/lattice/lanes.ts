@@ -4,7 +4,7 @@ import type { Lane, Visibility } from '../core/lane.ts';
 import { BUDGETS_MS } from './budgets.ts';
 import { FACT_PREFIX } from './keys.ts';
 import { OBSERVED } from './observations.ts';
-import { STORE } from './workloads/calls.ts';
+import { STORE } from './store/calls.ts';
 
 export const MODE_LANE: Lane = {
   name: 'sync_mode',

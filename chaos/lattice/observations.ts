@@ -1,7 +1,7 @@
 /** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
 import { z } from 'zod';
 import { LongText, nodeEventType, ShortText } from '../core/history/op.ts';
-import { Found, key, label, listOf } from './workloads/calls.ts';
+import { Found, key, label, listOf } from './store/calls.ts';
 
 const count = z.int().min(0);
 const root = z.string().max(64);

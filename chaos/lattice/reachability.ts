@@ -10,8 +10,8 @@ import {
   isAnythingUnproven,
   isBlurred,
   isReachable,
-} from './checkers/windows.ts';
-import type { FaultWindow } from './checkers/windows.ts';
+} from './windows.ts';
+import type { FaultWindow } from './windows.ts';
 import { split } from '../core/grudges.ts';
 import { limitMs } from './budgets.ts';
 import type { Op, OpOf } from '../core/history/op.ts';

@@ -4,12 +4,12 @@
  */
 import { isLinkedWithAll } from './cluster/linked.ts';
 import { poll } from '../core/util/poll.ts';
-import { readFinal, untilExpired } from './final-reads.ts';
+import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Payers } from './ledger/payers.ts';
-import type { Fact, UniqueFacts } from './workloads/unique-facts.ts';
-import type { Member } from './workloads/member.ts';
+import type { Fact, UniqueFacts } from './store/unique-facts.ts';
+import type { Member } from './member.ts';
 import { LimitExceededError } from '../core/lab.ts';
-import type { Stage } from './stage.ts';
+import type { Stage } from './context.ts';
 import { LAB } from '../core/history/events.ts';
 
 const STEADY_LIMIT_MS = 60_000;

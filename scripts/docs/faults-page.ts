@@ -1,7 +1,7 @@
 /** docs/reference/faults.md: the lab's faults, verbs, scenarios and checkers, from the tables that the lab runs on. */
 import { z } from 'zod';
 import type { FaultKind } from '../../chaos/core/fault-kind.ts';
-import { DIALECT } from '../../chaos/lattice/dialect.ts';
+import { DIALECT } from '../../chaos/lattice/schema.ts';
 import { GATE, SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
 import { claimsOf } from '../../chaos/core/scenario/file.ts';

@@ -1,6 +1,6 @@
 /** The lab's files of 1.0 keep their meaning: the same defaults, and for one seed the same faults on the same nodes. */
 import path from 'node:path';
-import { DIALECT } from '../../chaos/lattice/dialect.ts';
+import { DIALECT } from '../../chaos/lattice/schema.ts';
 import { readOwnScenario } from '../../chaos/lattice/scenarios/index.ts';
 import type { Order } from '../../chaos/core/run/results.ts';
 import { readOrder } from '../../chaos/core/run/run-directory.ts';

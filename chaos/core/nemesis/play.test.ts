@@ -1,6 +1,6 @@
 import { CheckerSet } from '../checker.ts';
 import { limits } from '../limits.ts';
-import { honestRoot } from '../../lattice/checkers/honest-root.ts';
+import { honestRoot } from '../../lattice/store/checkers/honest-root.ts';
 import { startSimulatedCluster } from '../../lattice/cluster/simulated/cluster.ts';
 import { NodeStartError } from '../cluster.ts';
 import type { Cluster } from '../cluster.ts';

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
-import { DIALECT } from '../../lattice/dialect.ts';
+import { DIALECT } from '../../lattice/schema.ts';
 import { checkersOf } from '../run/judgement.ts';
 import { verbsOf } from './verbs.ts';
 import { BadFileError } from '../util/files.ts';

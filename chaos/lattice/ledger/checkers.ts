@@ -4,8 +4,8 @@
  */
 import { judged, sometimes } from '../../core/checker.ts';
 import type { Checker, Finding, Violation } from '../../core/checker.ts';
-import { cutsLink, FaultWindows } from '../checkers/windows.ts';
-import type { FaultWindow } from '../checkers/windows.ts';
+import { cutsLink, FaultWindows } from '../windows.ts';
+import type { FaultWindow } from '../windows.ts';
 import { Reachability } from '../reachability.ts';
 import type { Op, OpOf } from '../../core/history/op.ts';
 import { Calls } from '../../core/history/call.ts';

@@ -4,7 +4,7 @@ import { NODES_MAX } from '../../core/fault-spec.ts';
 import { BadFileError } from '../../core/util/files.ts';
 import { busyMachine } from './busy-machine.ts';
 import { readScenarioFile, scenarioOf } from '../../core/scenario/file.ts';
-import { DIALECT } from '../dialect.ts';
+import { DIALECT } from '../schema.ts';
 import { ledgerRandom } from './ledger-random.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';

@@ -1,6 +1,6 @@
 import type { FaultSpec } from '../../core/fault-spec.ts';
 import { endOf, roundsOf, Schedule } from '../../core/nemesis/schedule.ts';
-import { DIALECT } from '../dialect.ts';
+import { DIALECT } from '../schema.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { ScenarioUnsupportedError } from '../../core/lab.ts';

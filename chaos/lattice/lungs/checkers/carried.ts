@@ -1,0 +1,105 @@
+/**
+ * P4: one lung is enough. While either lung connects two healthy nodes, directly or through others, a write that one of
+ * them acknowledges becomes readable on the other within the limit. Nodes that were apart first get the time of a
+ * recovery. A write that is still under way when they are disconnected counts for nothing.
+ */
+import { judged, sometimes } from '../../../core/checker.ts';
+import type { Checker, Finding, Checking, Violation } from '../../../core/checker.ts';
+import { BUDGETS_MS } from '../../budgets.ts';
+import { FACT_PREFIX } from '../../keys.ts';
+import { Reachability } from '../../reachability.ts';
+import type { Period } from '../../reachability.ts';
+import { writesOf } from '../../store/writes.ts';
+import type { Op } from '../../../core/history/op.ts';
+import { Calls } from '../../../core/history/call.ts';
+import { LAB, FAULT } from '../../../core/history/events.ts';
+import { OBSERVED } from '../../observations.ts';
+
+export const carried: Checker = {
+  name: 'carried',
+  claim: 'writes reach every node that either lung connects',
+  promises: ['P2', 'P4'],
+  begin: (nodes) => new Carried(nodes),
+};
+
+interface Fact {
+  readonly key: string;
+  readonly node: string;
+  readonly invokedAt: number;
+  readonly endedAt: number;
+}
+
+class Carried implements Checking {
+  readonly #nodes: readonly string[];
+  readonly #reachability: Reachability;
+  readonly #calls = new Calls();
+  readonly #facts: Fact[] = [];
+  /** by key, then by node: when the key became readable */
+  readonly #seen = new Map<string, Map<string, number>>();
+  /** Clients look for writes until the final reads begin, so this is the last line that tells of them. */
+  #watchedUntil = 0;
+
+  constructor(nodes: readonly string[]) {
+    this.#nodes = nodes;
+    this.#reachability = new Reachability(nodes);
+  }
+
+  add(op: Op): void {
+    this.#reachability.add(op);
+    for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
+      if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
+        this.#facts.push({ key, node, invokedAt, endedAt });
+    if (OBSERVED.seen.is(op) || FAULT.is(op) || LAB.limit.is(op))
+      this.#watchedUntil = Math.max(this.#watchedUntil, op.time);
+    if (OBSERVED.seen.is(op))
+      this.#seen.set(op.value, (this.#seen.get(op.value) ?? new Map<string, number>()).set(op.node, op.time));
+  }
+
+  verdict(): Finding {
+    const periods = this.#reachability.periods(0, this.#watchedUntil);
+    const limitMs = this.#reachability.arrivalLimitMs;
+    const recoveryMs = this.#reachability.recoveryLimitMs;
+    const violations: Violation[] = [];
+    const counts = { arrived: 0, crossed: 0 };
+    let isCutToBlame = false;
+    for (const { key, node, invokedAt, endedAt } of this.#facts) {
+      const near = periods.filter(
+        ({ from, to }) => to > invokedAt - recoveryMs && from < endedAt + recoveryMs,
+      );
+      const relevant = near.filter(({ to }) => to > invokedAt);
+      for (const reader of relevant[0]?.readersOf(node) ?? []) {
+        const apart = near.findLast((one) => one.to <= invokedAt && !one.readersOf(node).includes(reader));
+        const dueAt = Math.max(endedAt + limitMs, (apart?.to ?? -Infinity) + recoveryMs);
+        const seenAt = this.#seen.get(key)?.get(reader) ?? Infinity;
+        const waited = relevant.filter(({ from }) => from < Math.min(seenAt, dueAt));
+        if (seenAt <= dueAt) {
+          counts.arrived += 1;
+          if (waited.every((period) => period.isCut(node, reader))) counts.crossed += 1;
+        } else if (
+          dueAt < this.#watchedUntil &&
+          waited.every((one) => one.readersOf(node).includes(reader))
+        ) {
+          isCutToBlame ||= waited.some((period) => period.isCut(node, reader));
+          violations.push({
+            what: `${key} had not reached ${reader} after ${Math.round(dueAt - endedAt)} ms`,
+            at: endedAt,
+            node: reader,
+          });
+        }
+      }
+    }
+    const finding = judged(violations, `${counts.arrived} arrivals, ${counts.crossed} of them across a cut`);
+    return sometimes(
+      { ...finding, promises: counts.crossed > 0 || isCutToBlame ? ['P2', 'P4'] : ['P2'] },
+      [counts.arrived > 0, 'no write reached another node'],
+      [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), 'no write crossed a cut'],
+    );
+  }
+
+  #mustCross(period: Period): boolean {
+    return (
+      period.to - period.from >= BUDGETS_MS.failover &&
+      this.#nodes.some((node) => period.readersOf(node).some((reader) => period.isCut(node, reader)))
+    );
+  }
+}

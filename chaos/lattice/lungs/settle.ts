@@ -1,0 +1,35 @@
+/**
+ * Keeps a fault in force until the nodes have reacted to it, or their limit is over. So a fault can be short on a quiet
+ * machine, a busy one gets its time, and a node that never reacts is seen not to. The checkers judge afterwards.
+ */
+import { poll } from '../../core/util/poll.ts';
+import { LARGEST } from '../keys.ts';
+import type { Play } from '../steps.ts';
+import type { Member } from '../member.ts';
+
+/** The wait outlasts the limit by this, so that a miss shows in the history. */
+const MARGIN_MS = 1_000;
+
+/** Waits until every node reports the mode that it should, and a new write of each has reached all that it can. */
+export async function settle(play: Play): Promise<void> {
+  const { members, reachability, observer, history, facts, signal, time } = play;
+  const wait = (limitMs: number, isDone: () => boolean): Promise<unknown> =>
+    poll(async () => isDone() || null, { everyMs: 50, budgetMs: limitMs + MARGIN_MS, signal, time });
+  const now = () => reachability.at(history.now());
+  const untilReported = async ({ node: { name } }: Member): Promise<void> => {
+    const mode = now().modeOf(name);
+    if (mode === null) return;
+    const isReported = (): boolean => observer.latest(name)?.status.sync_mode === mode;
+    await wait(reachability.modeLimitMs(mode), () => isReported() || now().modeOf(name) !== mode);
+  };
+  const untilCarried = async (member: Member): Promise<void> => {
+    const readers = (): readonly string[] => now().readersOf(member.node.name);
+    // One lung must be enough for a value of any size.
+    const isCut = readers().some((reader) => now().isCut(member.node.name, reader));
+    const label = play.recorder.label() + (isCut ? LARGEST : '');
+    const fact = readers().length === 0 ? null : await facts.writeOne(member, {}, label);
+    if (fact !== null)
+      await wait(reachability.recoveryLimitMs, () => readers().every((one) => fact.seenAt.has(one)));
+  };
+  await Promise.all(members.flatMap((member) => [untilReported(member), untilCarried(member)]));
+}

@@ -1,0 +1,34 @@
+/** One checker for each property. All of them ask the same model. */
+import { judged, sometimes } from '../../../core/checker.ts';
+import type { Checker, Condition, Finding } from '../../../core/checker.ts';
+import { PROPERTIES, TRIALS } from './properties.ts';
+import type { Property } from './properties.ts';
+import { StoreModel } from './store.ts';
+
+export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Property[]).map((name) => ({
+  name,
+  claim: PROPERTIES[name].claim,
+  promises: PROPERTIES[name].promises,
+  needsRealNodes: name === 'watch' || name === 'bad-input',
+  begin: (_nodes, share) => {
+    const model = share(StoreModel);
+    return { add: () => {}, verdict: () => findingOf(name, model) };
+  },
+}));
+
+function findingOf(property: Property, model: StoreModel): Finding {
+  const faults = model.judge();
+  const counts = PROPERTIES[property].needs.map((trial) => [trial, model.trials.get(trial) ?? 0] as const);
+  const texts = counts.map(([trial, count]) => `${TRIALS[trial]} × ${count}`);
+  const finding = sometimes(
+    judged(
+      model.violations.get(property) ?? [],
+      `judged: ${texts.join('; ')}`,
+      property === 'lost-writes' ? { lost: model.lostKeys.size } : {},
+    ),
+    ...counts.map(([trial, count]): Condition => [count > 0, TRIALS[trial]]),
+    [model.unread.size === 0, `no final read of ${[...model.unread].join(', ')}`],
+  );
+  const hasRestarts = property === 'lost-writes' && faults.hasRestarted(null, -Infinity, Infinity);
+  return hasRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;
+}

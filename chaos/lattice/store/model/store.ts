@@ -1,0 +1,382 @@
+/**
+ * The model of the store. It turns every answer into reads of single keys, has the model of each key judge them
+ * (key.ts), and names the property that a wrong answer breaks. It judges when the final reads begin: a fault is
+ * recorded only after it has begun.
+ */
+import { isReserved } from '../../../../node/protocol/state/reserved.ts';
+import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
+import type { Violation } from '../../../core/checker.ts';
+import { FaultWindows } from '../../windows.ts';
+import { writesOf } from '../writes.ts';
+import type { Write } from '../writes.ts';
+import { LEDGER_PREFIX, PAGE_SIZE } from '../../keys.ts';
+import { Faults } from './faults.ts';
+import { CLOCK_AFTERMATH_MS, hasTtl, isOneRecord, KeyModel } from './key.ts';
+import type { Anomaly, Read } from './key.ts';
+import type { Property, Trial } from './properties.ts';
+import type { Op, OpOf } from '../../../core/history/op.ts';
+import { Calls } from '../../../core/history/call.ts';
+import type { Call, CallOf } from '../../../core/history/call.ts';
+import { LAB } from '../../../core/history/events.ts';
+import { OBSERVED } from '../../observations.ts';
+import type { FinalEntry } from '../../observations.ts';
+import { STORE } from '../calls.ts';
+import type { Found } from '../calls.ts';
+
+/** Each member has had its turn to end a value by then (ADR 59). */
+const EXPIRY_LIMIT_MS = 10_000;
+/** The engine may report the end of a node this much later. */
+const DEATH_TOLD_MS = 5_000;
+const VIOLATIONS_MAX = 1_000;
+
+type Place = { readonly at: number; readonly node: string };
+
+export class StoreModel {
+  readonly violations = new Map<Property, Violation[]>();
+  /** how often each thing was judged */
+  readonly trials = new Map<Trial, number>();
+  readonly lostKeys = new Set<string>();
+  /** the nodes without a final read */
+  readonly unread: Set<string>;
+  readonly #nodes: readonly string[];
+  readonly #windows = new FaultWindows();
+  readonly #calls = new Calls();
+  readonly #keys = new Map<string, KeyModel>();
+  /** in the order of their ends */
+  readonly #reads: Read[] = [];
+  readonly #deaths: OpOf<typeof LAB.died>[] = [];
+  /** batches of puts */
+  readonly #batches: (readonly Write[])[] = [];
+  /** checks of whole answers, for when all faults are known */
+  readonly #later: ((faults: Faults) => void)[] = [];
+  /** what the node that is being read has of each key */
+  readonly #final = new Map<string, readonly string[]>();
+  #faults: Faults | null = null;
+
+  constructor(nodes: readonly string[]) {
+    this.#nodes = nodes;
+    this.unread = new Set(nodes);
+  }
+
+  add(op: Op): void {
+    this.#windows.add(op);
+    const call = this.#calls.add(op);
+    this.#wrote(writesOf(call));
+    if (call !== null) this.#ended(call);
+    if (LAB.died.is(op)) this.#deaths.push(op);
+    if (OBSERVED.seen.is(op)) {
+      const model = this.#keys.get(op.value);
+      for (const write of model?.writes ?? [])
+        model?.saw(write, { node: op.node, invokedAt: op.time, endedAt: op.time });
+    }
+    if (OBSERVED.entries.is(op))
+      for (const entry of op.value) this.#addFinal(entry, { node: op.node, at: op.time });
+    if (OBSERVED.final.is(op)) this.#judgeFinal(op, this.judge());
+  }
+
+  /** Judges all that clients have done. Only the first call does anything. */
+  judge(): Faults {
+    if (this.#faults !== null) return this.#faults;
+    const faults = new Faults(this.#nodes, this.#windows.all);
+    this.#faults = faults;
+    this.#wrote(this.#calls.close().flatMap(writesOf));
+    for (const read of this.#reads.splice(0)) {
+      const model = this.#modelOf(read.key);
+      this.#report(read, model.read(read, faults), faults);
+      const isNewer = ({ write }: { write: Write }): boolean => model.replacedBy(write, faults).size > 0;
+      if (read.values.length > 0 && model.knownAt(read, faults).some(isNewer)) this.#tried('overwrite');
+    }
+    for (const model of this.#keys.values())
+      for (const write of model.writes) this.#judgeAnswer(write, model, faults);
+    for (const check of this.#later) check(faults);
+    return faults;
+  }
+
+  #wrote(writes: readonly Write[]): void {
+    for (const write of writes) this.#modelOf(write.key).wrote(write);
+    if (writes.length > 1 && writes.every(({ value }) => value !== null)) this.#batches.push(writes);
+  }
+
+  #ended(call: Call): void {
+    const { node, invokedAt, endedAt } = call;
+    const place = { node, at: endedAt };
+    const read = (via: Read['via'], key: string, { values, conflict }: Found): void => {
+      this.#reads.push({
+        node,
+        invokedAt,
+        endedAt,
+        key,
+        via,
+        values: values.filter((value) => value !== null),
+      });
+      if (conflict !== values.length > 1)
+        this.#object(
+          'conflicts-surfaced',
+          `the field conflict of ${key} on ${node} does not match its siblings`,
+          place,
+        );
+    };
+    if (STORE.watch.is(call)) this.#later.push((faults) => this.#judgeWatch(call, faults));
+    if ((STORE.read.is(call) || STORE.prove.is(call)) && call.outcome === 'ok')
+      read('get', call.input.key, call.output.found);
+    if (STORE.list.is(call) && call.outcome === 'ok') {
+      const [{ keys }, { listed }] = [call.input, call.output];
+      const shown = new Map(listed);
+      for (const key of keys) read('list', key, shown.get(key) ?? { values: [], conflict: false });
+      this.#judgeListing(
+        keys,
+        listed.map(([key]) => key),
+        place,
+      );
+    }
+    if (STORE.watch.is(call) && call.outcome === 'ok') {
+      const last = new Map(call.output.events);
+      for (const key of new Set([...call.input.keys, ...last.keys()]))
+        read('watch', key, { values: [last.get(key) ?? null], conflict: false });
+    }
+  }
+
+  #judgeListing(range: readonly string[], listed: readonly string[], { node, at }: Place): void {
+    if (listed.length > PAGE_SIZE) this.#tried('pages');
+    if (listed.join('\n') !== range.filter((key) => listed.includes(key)).join('\n'))
+      this.#object(
+        'listing',
+        `${node} lists keys twice, out of order or outside the range: ${listed.join('; ')}`,
+        { node, at },
+      );
+    // One page shows one moment.
+    if (range.length <= PAGE_SIZE)
+      this.#later.push((faults) => {
+        const batch = this.#batches.find(([first]) => first?.key === range[0] && first?.node === node);
+        if (batch?.length === range.length)
+          this.#judgeBatch(batch, (key) => listed.includes(key), { node, at }, faults);
+      });
+  }
+
+  /** Only for a batch whose keys nobody writes again. */
+  #judgeBatch(batch: readonly Write[], has: (key: string) => boolean, place: Place, faults: Faults): void {
+    const there = batch.find(({ key }) => has(key));
+    if (there === undefined || faults.mayForget(there.node, there.invokedAt, there.endedAt, Infinity)) return;
+    this.#tried('batch');
+    const missing = batch.find(({ key }) => !has(key));
+    if (missing !== undefined)
+      this.#object(
+        'batches',
+        `${place.node} has ${there.key}, but not ${missing.key} of the same batch`,
+        place,
+      );
+  }
+
+  /** A write that was answered before the next one was sent is an event of its own. */
+  #judgeWatch(call: CallOf<typeof STORE.watch>, faults: Faults): void {
+    const [{ node, endedAt: at }, { keys, openedAt }] = [call, call.input];
+    if (faults.isDisturbed(node, openedAt, at)) return;
+    if (call.outcome !== 'ok')
+      return this.#object('watch', `a watch on ${node} never had the write of ${keys.at(-1) ?? ''}`, {
+        node,
+        at,
+      });
+    for (const key of keys) {
+      const writes = this.#modelOf(key).writes.filter(({ outcome }) => outcome !== 'fail');
+      if (
+        !writes.every(
+          (write) => isOneRecord(write) && write.node === node && write.invokedAt >= call.output.liveAt,
+        )
+      )
+        continue;
+      const text = (values: readonly (string | null)[]): string =>
+        values.map((value) => value ?? 'delete').join(', ');
+      const wanted = text(writes.map(({ value }) => value));
+      const found = text(call.output.events.filter(([changed]) => changed === key).map(([, value]) => value));
+      if (writes.length > 0) this.#tried('event');
+      if (found !== wanted)
+        this.#object('watch', `a watch on ${node} had [${found}] for ${key}, not [${wanted}]`, { node, at });
+    }
+  }
+
+  /** The answer to a write says something about the key too, and about the members. */
+  #judgeAnswer(write: Write, model: KeyModel, faults: Faults): void {
+    const { key, node, value, outcome, invokedAt, endedAt, call } = write;
+    const { expects, status = 0, invalid } = call;
+    const place = { node, at: invokedAt };
+    const others = model.writes.filter(
+      (one) => one !== write && one.outcome !== 'fail' && one.invokedAt <= endedAt,
+    );
+    const hadValue = others.some((one) => one.value !== null);
+    const mayShow = (values: readonly string[]): boolean =>
+      model.explain({ key, node, invokedAt, endedAt, via: 'get', values }, faults) === null;
+    const judge = (property: Property, isRight: boolean, trial?: Trial): void => {
+      if (trial !== undefined) this.#tried(trial);
+      if (!isRight)
+        this.#object(
+          property,
+          outcome === 'ok'
+            ? `${node} accepted a write of ${key} that it had to refuse`
+            : `${node} refused a write of ${key} that it had to accept`,
+          place,
+        );
+    };
+
+    if (invalid !== undefined) {
+      const hasCrashed = this.#deaths.some(
+        (one) => one.node === node && one.time > invokedAt && one.time < invokedAt + DEATH_TOLD_MS,
+      );
+      if (outcome === 'fail') this.#tried('bad-input');
+      else if (status === 0 && hasCrashed) this.#object('bad-input', `${node} crashed on: ${invalid}`, place);
+      else if (status > 0 && status <= 500 && !faults.isDisturbed(node, invokedAt, invokedAt))
+        this.#object('bad-input', `${node} answered ${status}, and no 4xx problem, to: ${invalid}`, place);
+    } else if (outcome === 'ok') {
+      if (call.w !== undefined) this.#judgeAcks(write, call.w, faults);
+      if (value === null && call.prefix === undefined) judge(call.isBatch ? 'batches' : 'deletes', hadValue);
+      if (expects === null) judge('conditions', mayShow([]));
+      if (typeof expects === 'string') {
+        const isTaken = others.some(
+          (one) => one.outcome === 'ok' && one.node === node && one.call.expects === expects,
+        );
+        judge(
+          'conditions',
+          mayShow([expects]) && (!isTaken || faults.destroyedCount(0, Infinity) > 0),
+          'swap',
+        );
+      }
+      const isConcurrent = (one: Write): boolean =>
+        one.outcome === 'ok' &&
+        !model.mayReplace(one, write, faults) &&
+        !model.mayReplace(write, one, faults);
+      if (others.some(isConcurrent)) this.#tried('conflict');
+    } else if (status === 404 && outcome === 'fail') {
+      if (call.isBatch) this.#tried('refused-batch');
+      else judge('deletes', mayShow([]));
+    } else if (status === 412) {
+      const expected = model.knownAt(write, faults).find((one) => one.write.value === expects)?.write;
+      const isAlone =
+        expected !== undefined && others.length === 1 && isOneRecord(expected) && !hasTtl(expected);
+      judge('conditions', expects === null ? hadValue : expects !== undefined && !isAlone, 'refused-swap');
+    }
+  }
+
+  #judgeAcks(write: Write, w: 'majority' | 'all', faults: Faults): void {
+    const { key, node, call, invokedAt: at } = write;
+    const count = Math.min(call.acks ?? 0, faults.reachOf(write, write.endedAt).size);
+    this.#tried(w);
+    if (count < faults.needOf(write))
+      this.#object(
+        'write-acks',
+        `${node} acknowledged ${key} with w=${w}, but at most ${count} members had it`,
+        { node, at },
+      );
+  }
+
+  #addFinal({ key, records, listed }: FinalEntry, place: Place): void {
+    if (isReserved(key) || key.startsWith(TRIAL_KEYS) || key.startsWith(LEDGER_PREFIX)) return;
+    this.judge();
+    const isDeleted = records.some(({ value, expiry }) => value === null && expiry !== true);
+    if (
+      isDeleted &&
+      !this.#modelOf(key).writes.some(({ value, outcome }) => value === null && outcome !== 'fail')
+    )
+      this.#object('no-invented-values', `${place.node} has a delete of ${key} that no client made`, place);
+    const [winner, ...losers] = records.map(({ value }) => value);
+    if (
+      listed.some(
+        ({ values: [first, ...rest] }) => losers.includes(first ?? null) && rest.includes(winner ?? null),
+      )
+    )
+      this.#object('conflicts-surfaced', `${place.node} shows a sibling of ${key} as the winner`, place);
+    this.#modelOf(key);
+    this.#final.set(
+      key,
+      // `slice` frees the spare places of the array.
+      records.flatMap(({ value }) => value ?? []).slice(),
+    );
+  }
+
+  #judgeFinal({ node, time: at }: OpOf<typeof OBSERVED.final>, faults: Faults): void {
+    const isFirst = this.unread.size === this.#nodes.length;
+    for (const [key, model] of this.#keys) {
+      const values = this.#final.get(key) ?? [];
+      const read: Read = { key, node, invokedAt: at, endedAt: at, via: 'final', values };
+      this.#report(read, model.read(read, faults), faults);
+      for (const write of new Set(model.surviving(faults).map((one) => one.write))) {
+        const isShown = write.value !== null && values.includes(write.value);
+        if (isFirst) this.#tried(write.value === null ? 'delete' : 'write');
+        if (!hasTtl(write)) continue;
+        const dueAt = write.endedAt + (write.call.ttlMs ?? 0);
+        if (isFirst && model.writes.length === 1 && isShown === at < dueAt)
+          this.#tried(isShown ? 'unexpired' : 'expired');
+        const isOverdue = at > Math.max(dueAt, faults.endedAt) + EXPIRY_LIMIT_MS;
+        if (isShown && isOverdue && !faults.hasWrongClock(write.invokedAt - CLOCK_AFTERMATH_MS, dueAt))
+          this.#object(
+            'expiry',
+            `${node} still has ${key}, ${Math.round(at - dueAt)} ms after its time-to-live`,
+            {
+              node,
+              at,
+            },
+          );
+      }
+    }
+    for (const batch of this.#batches)
+      if (batch.every(({ key }) => this.#modelOf(key).writes.length === 1))
+        this.#judgeBatch(batch, (key) => this.#final.has(key), { node, at }, faults);
+    this.#final.clear();
+    this.unread.delete(node);
+  }
+
+  #report(read: Read, anomaly: Anomaly | null, faults: Faults): void {
+    if (anomaly === null) return;
+    if (read.via === 'final' && 'evidence' in anomaly) this.lostKeys.add(read.key);
+    const what = `${READERS[read.via]} ${read.node} ${describe(read.key, anomaly)}`;
+    this.#object(propertyOf(anomaly, read, faults), what, { node: read.node, at: read.endedAt });
+  }
+
+  #object(property: Property, what: string, { at, node }: Place): void {
+    const violations = this.violations.get(property) ?? [];
+    if (violations.length < VIOLATIONS_MAX)
+      this.violations.set(property, [...violations, { what, at, node }]);
+  }
+
+  #tried(trial: Trial): void {
+    this.trials.set(trial, (this.trials.get(trial) ?? 0) + 1);
+  }
+
+  #modelOf(key: string): KeyModel {
+    const model = this.#keys.get(key) ?? new KeyModel();
+    this.#keys.set(key, model);
+    return model;
+  }
+}
+
+const READERS = { get: 'a read on', list: 'a listing on', watch: 'a watch on', final: 'the final state of' };
+
+function describe(key: string, anomaly: Anomaly): string {
+  if (anomaly.kind === 'invented') return `has ${key} = ${anomaly.value}, which nobody wrote`;
+  if (anomaly.kind === 'refused') return `has ${key} = ${anomaly.write.value ?? ''}, whose write was refused`;
+  const { write, node, endedAt } = anomaly.evidence;
+  const ms = Math.round(endedAt);
+  if (anomaly.kind === 'missing') return `lacks ${key} = ${write.value ?? ''}, which ${node} had at ${ms} ms`;
+  const successor = write.value === null ? 'delete' : 'replacement';
+  return `has ${key} = ${anomaly.value}, although ${node} had its ${successor} at ${ms} ms`;
+}
+
+/** The most specific property that the anomaly breaks. */
+function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
+  if (anomaly.kind === 'invented') return 'no-invented-values';
+  if (anomaly.kind === 'refused') {
+    const { invalid, isBatch, expects } = anomaly.write.call;
+    if (invalid !== undefined) return 'bad-input';
+    return isBatch ? 'batches' : expects === undefined ? 'no-invented-values' : 'conditions';
+  }
+  const { write, isPromised, invokedAt } = anomaly.evidence;
+  const isMissing = anomaly.kind === 'missing';
+  if (isPromised === true) return 'write-acks';
+  if (read.via !== 'final' && faults.hasRestarted(read.node, invokedAt, read.endedAt)) return 'lost-writes';
+  // A value is shown beside the write that had to resolve the conflict.
+  const isUnresolved = !isMissing && write.value !== null && read.values.includes(write.value);
+  if (isUnresolved || (isMissing && anomaly.isConflict)) return 'conflicts-surfaced';
+  if (isMissing && hasTtl(write)) return 'expiry';
+  if (read.via === 'list') return 'listing';
+  if (read.via === 'watch') return 'watch';
+  if (write.value === null) return 'deletes';
+  return read.via === 'final' ? 'lost-writes' : 'monotonic-reads';
+}

@@ -1,0 +1,129 @@
+/** The faults of a history as time windows, and what each kind excuses. All checkers use these same rules. */
+import type { FaultFacts } from '../core/fault-kind.ts';
+import { coversPort, Effect } from '../core/fault-spec.ts';
+import { isCut } from '../core/grudges.ts';
+import type { Op, OpOf } from '../core/history/op.ts';
+import { FAULT } from '../core/history/events.ts';
+
+export interface FaultWindow extends Omit<FaultFacts, 'label'> {
+  readonly id: number;
+  readonly begunAt: number;
+  /** in force everywhere; Infinity: never */
+  readonly completeAt: number;
+  /** from here on it may be lifted on some nodes; Infinity: never */
+  readonly liftingAt: number;
+  /** lifted, or started again; Infinity: never */
+  readonly liftedAt: number;
+  /** seen to be gone; Infinity: never */
+  readonly goneAt: number;
+  /** false: there is no proof that it was in force */
+  readonly isProven: boolean;
+}
+
+export class FaultWindows {
+  readonly #windows = new Map<number, FaultWindow>();
+
+  get all(): readonly FaultWindow[] {
+    return [...this.#windows.values()];
+  }
+
+  add(op: Op): void {
+    if (!FAULT.is(op)) return;
+    const [{ id, phase, spec, nodes, effect, destroysState }, at] = [op.value, op.time];
+    const known = this.#windows.get(id) ?? {
+      id,
+      spec,
+      nodes,
+      effect,
+      destroysState,
+      begunAt: at,
+      completeAt: Infinity,
+      liftingAt: Infinity,
+      liftedAt: Infinity,
+      goneAt: Infinity,
+      isProven: true,
+    };
+    this.#windows.set(id, { ...known, ...timesOf(phase, at, known) });
+  }
+}
+
+function timesOf(
+  phase: OpOf<typeof FAULT>['value']['phase'],
+  at: number,
+  { liftingAt }: FaultWindow,
+): Partial<FaultWindow> {
+  switch (phase) {
+    case 'begun':
+      return { begunAt: at };
+    case 'complete':
+      return { completeAt: at };
+    case 'lifting':
+      return { liftingAt: at };
+    case 'unproven':
+      return { isProven: false };
+    case 'lifted':
+      return { liftingAt: Math.min(liftingAt, at), liftedAt: at };
+    case 'gone':
+      return { goneAt: at };
+  }
+}
+
+/** Effects during which a node may not answer. */
+const DOWN: readonly Effect[] = ['stopped', 'frozen', 'restarted'];
+
+/** It is unknown over which lung the node can be reached. */
+export function isBlurred(windows: readonly FaultWindow[], node: string, from: number, to: number): boolean {
+  return excuses(windows, node, 'reads').some(({ begunAt, goneAt }) => begunAt <= to && goneAt >= from);
+}
+
+/** An unproven fault was active: nothing can be expected of any node. */
+export function isAnythingUnproven(windows: readonly FaultWindow[], at: number): boolean {
+  return windows.some(({ isProven, begunAt, goneAt }) => !isProven && begunAt <= at && goneAt >= at);
+}
+
+/** A node may have restarted in this time. Its cuts have gaps until its new network namespace has its rules. */
+export function isAnythingStarted(windows: readonly FaultWindow[], from: number, to: number): boolean {
+  return windows.some(
+    ({ effect, begunAt, goneAt }) =>
+      ['stopped', 'restarted'].includes(effect) && begunAt <= to && goneAt >= from,
+  );
+}
+
+/** The faults that excuse a node for failing or delaying such operations. */
+export function excuses(
+  windows: readonly FaultWindow[],
+  node: string,
+  operations: 'reads' | 'writes',
+): readonly FaultWindow[] {
+  const effects: readonly Effect[] = [
+    ...DOWN,
+    'blurred',
+    ...(operations === 'reads' ? [] : ['no-writes' as const]),
+  ];
+  return windows.filter(({ effect, nodes }) => effects.includes(effect) && nodes.includes(node));
+}
+
+/** Whether one node can reach the other over this lung at this time; null: unknown. */
+export function isReachable(
+  windows: readonly FaultWindow[],
+  from: string,
+  to: string,
+  lung: 'p2p' | 'http',
+  at: number,
+): boolean | null {
+  const on = windows.filter(({ begunAt, goneAt }) => begunAt <= at && goneAt >= at);
+  const isWhole = ({ completeAt, liftingAt }: FaultWindow): boolean => completeAt <= at && liftingAt > at;
+  const cuts = on.filter((window) => cutsLink(window, from, to, lung) && window.liftedAt > at);
+  // A stopped or frozen node is silent until the fault is lifted; a restarting node may answer at any time.
+  const stops = on.filter(
+    ({ effect, nodes }) => ['stopped', 'frozen'].includes(effect) && nodes.includes(to),
+  );
+  if (cuts.some(isWhole) || stops.some(isWhole)) return false;
+  return cuts.length > 0 || isBlurred(windows, to, at, at) ? null : true;
+}
+
+/** Whether this is a partition that cuts the two nodes apart on this lung. */
+export function cutsLink({ spec }: FaultWindow, a: string, b: string, lung: 'p2p' | 'http'): boolean {
+  if (spec.grudges === undefined) return false;
+  return coversPort(spec, lung) && isCut(spec.grudges, a, b);
+}
