@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { LatticeClient } from '../chaos/lattice/cluster/client.ts';
 import { isLinkedWithAll } from '../chaos/lattice/cluster/linked.ts';
 import type { ProcessClusterOptions } from '../chaos/lattice/cluster/processes/cluster.ts';
-import { freePorts } from '../chaos/backends/processes/free-ports.ts';
+import { freePorts } from '../chaos/lattice/cluster/processes/free-ports.ts';
 import { endOfLog } from '../chaos/core/cluster.ts';
 import { poll } from '../chaos/core/util/poll.ts';
 import type { Sandbox } from './sandbox.ts';

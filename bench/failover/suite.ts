@@ -5,7 +5,7 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Option } from 'commander';
-import { spawnBusy } from '../../chaos/backends/processes/busy.ts';
+import { spawnBusy } from '../../chaos/lattice/cluster/processes/busy.ts';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import type { Backend } from '../../chaos/core/cluster.ts';
 import { BUDGETS_MS } from '../../chaos/lattice/budgets.ts';

@@ -3,7 +3,7 @@ import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
+import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { Report } from '../../chaos/lattice/ledger/sites.ts';
 import { THIS_CHECKOUT } from '../build.ts';

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { connectEngine, listLabelled, removeLabelled } from '../backends/docker/engine.ts';
-import { FAULTS_IMAGE, NODE_IMAGE, ensureFaultsImage, inspectImage } from '../backends/docker/image.ts';
+import { FAULTS_IMAGE, ensureFaultsImage } from '../backends/docker/image.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import { diagnoseContainers, whyFails } from '../backends/docker/diagnosis.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
@@ -42,10 +42,6 @@ export async function diagnose(say: (line: string) => void, signal: AbortSignal)
     compose !== null,
     compose ?? `the plugin docker-compose is missing${inCheckout(': scripts/bootstrap/docker-engine.sh')}`,
   );
-  if (!IS_PACKAGED) {
-    const isThere = (await inspectImage(engine, NODE_IMAGE)) !== null;
-    report('node image', true, isThere ? NODE_IMAGE : `${NODE_IMAGE} is not there yet: a run builds it`);
-  }
 
   await ensureFaultsImage(engine, say, signal);
   report('faults image', true, FAULTS_IMAGE);

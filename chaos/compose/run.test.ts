@@ -26,7 +26,7 @@ const { unstable_mockModule: replace } = import.meta.jest as unknown as {
   readonly unstable_mockModule: (name: string, make: () => object) => void;
 };
 replace('../backends/docker/engine.ts', () => ({ connectEngine: async () => null }));
-replace('../backends/docker/image.ts', () => ({ NODE_IMAGE: '', ensureFaultsImage: async () => null }));
+replace('../backends/docker/image.ts', () => ({ ensureFaultsImage: async () => null }));
 replace('../backends/docker/environment.ts', () => ({
   describeEnvironment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
 }));
@@ -34,7 +34,6 @@ replace('./cluster.ts', () => ({ TargetCluster: blurtingCluster }));
 const { targetOf } = await import('./open.ts');
 const runner = await import('../core/run/run.ts');
 const { judgeAgain } = await import('../pack/judge-again.ts');
-const { LATTICE } = await import('../lattice/target.ts');
 
 it.each(['works', 'fails'])('have no secrets if the start %s', async (start) => {
   const { directory } = await run({ ...FIELDS.variables, start });
@@ -75,7 +74,7 @@ it('show a read that succeeded after the last fault, however late, and are judge
     99,
   );
   expect(results).toMatchObject({ scenario: 'shop/kill', verdict: 'pass' });
-  expect((await judgeAgain(directory, { builtIn: LATTICE })).differences).toEqual([]);
+  expect((await judgeAgain(directory, { builtIn: targetOf(fakeTarget(() => undefined)) })).differences).toEqual([]);
 });
 
 function run(

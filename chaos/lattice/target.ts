@@ -1,5 +1,5 @@
 /** The lattice as a target of the lab. */
-import { nodeImageOf } from '../backends/docker/image.ts';
+import { nodeImageOf } from './cluster/containers/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
 import { PROMISES } from './promises.ts';

@@ -7,7 +7,12 @@ import { cpSync, existsSync, globSync, readFileSync, rmSync, symlinkSync, writeF
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { newDirectory } from '../support/directory.ts';
-import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../../chaos/backends/docker/image.ts';
+import {
+  CHECKOUT,
+  guestImageOf,
+  INGREDIENTS,
+  nodeImageOf,
+} from '../../chaos/lattice/cluster/containers/image.ts';
 import type { Backend } from '../../chaos/core/cluster.ts';
 import type { Build } from '../../chaos/lattice/target.ts';
 import { edited, pointsIn } from '../../chaos/lattice/byzantine/edits.ts';

@@ -12,7 +12,7 @@ import { withFaults } from '../../chaos/lattice/cluster/open.ts';
 import { isolate } from '../../chaos/core/grudges.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { startProcessCluster, type ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import { freePorts } from '../../chaos/backends/processes/free-ports.ts';
+import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
 import type { Injector } from '../../chaos/core/fault-kind.ts';
 import { newDirectory } from '../support/directory.ts';
 import { keyUrl, talk } from '../support/talk.ts';

@@ -5,8 +5,7 @@
  */
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { DockerComposeEnvironment, Wait } from 'testcontainers';
-import type { ContainerRuntimeClient, WaitStrategy } from 'testcontainers';
+import type { ContainerRuntimeClient, DockerComposeEnvironment, WaitStrategy } from 'testcontainers';
 import type { Capability, CloseReport, Cluster, Network } from '../../core/cluster.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { BadFileError } from '../../core/util/files.ts';
@@ -142,6 +141,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       await this.#find({ hasUnlisted: true });
       await options.beforeStart?.();
       signal?.throwIfAborted();
+      const { DockerComposeEnvironment, Wait } = await import('testcontainers');
       const environment = new DockerComposeEnvironment(path.dirname(files[0] ?? ''), files)
         .withProjectName(this.project)
         .withEnvironment(env)

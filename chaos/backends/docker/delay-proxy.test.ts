@@ -4,7 +4,7 @@ import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../processes/free-ports.ts';
+import { freePorts } from '../../lattice/cluster/processes/free-ports.ts';
 import { poll } from '../../core/util/poll.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
 

@@ -11,78 +11,24 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from '../../core/cluster.ts';
 import { IS_PACKAGED } from '../../core/util/program.ts';
 
-export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
-export const NODE_IMAGE = nodeImageOf();
 /** The side container's image: chaos/backends/docker/faults.Dockerfile. */
 export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults:1';
 export const SOURCE_LABEL = 'aethel.source';
 const LOCAL_BASE = 'aethel/base:24';
 const PUBLIC_BASE = 'node:24-bookworm-slim';
-
-/** The files that .dockerignore lets through. */
-export const INGREDIENTS = [
-  'Dockerfile',
-  '.dockerignore',
-  '.npmrc',
-  'package.json',
-  'package-lock.json',
-  'scripts/build.ts',
-  'scripts/licences.ts',
-  'scripts/licences',
-  'client/server-sent-events.ts',
-  'node',
-];
 const OUTPUT_LINES_KEPT = 30;
-
-/** Each checkout has its own tag, so a build replaces neither the user's image nor that of another checkout's lab. */
-export function nodeImageOf(checkout = CHECKOUT): string {
-  return `aethel/node:lab-${createHash('sha256').update(path.resolve(checkout)).digest('hex').slice(0, 8)}`;
-}
-
-export function guestImageOf(checkout = CHECKOUT): string {
-  return `${nodeImageOf(checkout)}-guest`;
-}
-
-/**
- * @returns the id of the image that `nodeImageOf` names now. Throws BackendUnavailableError where it cannot be built.
- */
-export async function ensureNodeImage(
-  engine: ContainerRuntimeClient,
-  progress: (line: string) => void,
-  signal: AbortSignal | undefined,
-  checkout = CHECKOUT,
-): Promise<string> {
-  const recipe = { name: nodeImageOf(checkout), context: checkout, ingredients: INGREDIENTS, args: [] };
-  return ensureImage(engine, recipe, progress, signal);
-}
-
-/** Builds the image of guests, always from this repository's source. Call `ensureNodeImage` first. */
-export async function ensureGuestImage(
-  engine: ContainerRuntimeClient,
-  progress: (line: string) => void,
-  signal: AbortSignal | undefined,
-  checkout = CHECKOUT,
-): Promise<void> {
-  const file = fileURLToPath(new URL('guest.Dockerfile', import.meta.url));
-  const args = ['--file', file, '--build-arg', `NODE_IMAGE=${nodeImageOf(checkout)}`];
-  const ingredients = [...INGREDIENTS, 'sim', 'chaos'];
-  await ensureImage(
-    engine,
-    { name: guestImageOf(checkout), context: CHECKOUT, ingredients, args },
-    progress,
-    signal,
-  );
-}
 
 interface Recipe {
   readonly name: string;
   readonly context: string;
+  /** the files and directories of the context that it is built from */
   readonly ingredients: readonly string[];
   /** for `docker build` */
   readonly args: readonly string[];
 }
 
-async function ensureImage(
+/** @returns the id of the image. @throws BackendUnavailableError where it cannot be built */
+export async function ensureImage(
   engine: ContainerRuntimeClient,
   { name, context, ingredients, args }: Recipe,
   progress: (line: string) => void,
@@ -99,22 +45,6 @@ async function ensureImage(
   if (built === null)
     throw new BackendUnavailableError(`${name} is not there after its build`, 'see docker images');
   return built.id;
-}
-
-/** Throws BackendUnavailableError unless the engine has this image, and its id is not `ours`. */
-export async function requireOtherImage(
-  engine: ContainerRuntimeClient,
-  name: string,
-  ours: string,
-): Promise<void> {
-  const image = await inspectImage(engine, name);
-  if (image === null)
-    throw new BackendUnavailableError(`the engine has no image ${name}`, 'pull or build it first');
-  if (image.id === ours)
-    throw new BackendUnavailableError(
-      `${name} is the image under test`,
-      'name another one, or run rolling-restart',
-    );
 }
 
 /**

@@ -2,7 +2,7 @@
  * Ryuk is the reaper of testcontainers: it removes a run's containers, networks and volumes if the lab is killed. It is
  * an image from Docker Hub. Without it, `chaos clean` does that work.
  */
-import { getReaper } from 'testcontainers';
+import type { getReaper } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { localBaseImage } from './image.ts';
 
@@ -11,7 +11,9 @@ let ryuk: Promise<Awaited<ReturnType<typeof getReaper>> | null> | undefined;
 
 /** Makes Ryuk watch everything that has the run's labels. @returns false if its image cannot be had */
 export async function registerWithRyuk(engine: ContainerRuntimeClient, runId: string): Promise<boolean> {
-  ryuk ??= mayBeAvailable(engine).then((may) => (may ? getReaper(engine).catch(() => null) : null));
+  ryuk ??= mayBeAvailable(engine).then(async (may) =>
+    may ? (await import('testcontainers')).getReaper(engine).catch(() => null) : null,
+  );
   const reaper = await ryuk;
   reaper?.addSession(runId);
   return reaper !== null;

@@ -5,8 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { PassThrough } from 'node:stream';
 import type { Readable, Writable } from 'node:stream';
-import { GenericContainer, getContainerRuntimeClient, PullPolicy } from 'testcontainers';
-import type { StartedTestContainer } from 'testcontainers';
+import type { GenericContainer, StartedTestContainer } from 'testcontainers';
 import type { Endpoint } from '../../core/cluster.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../core/fault.ts';
@@ -60,7 +59,9 @@ export class Sidecar {
     containerId: string,
     labels: Readonly<Record<string, string>>,
   ): Promise<Sidecar> {
-    const container = await new FaultsContainer(FAULTS_IMAGE)
+    const container = await (
+      await faultsContainer()
+    )
       .withName(name)
       .withNetworkMode(`container:${containerId}`)
       .withDroppedCapabilities('ALL')
@@ -69,7 +70,6 @@ export class Sidecar {
       .withLabels({ ...labels })
       // The run's labels already tell Ryuk of it.
       .withAutoCleanup(false)
-      .withPullPolicy(PullPolicy.neverPull())
       .start();
     const sidecar = new Sidecar(node, container);
     sidecar.#idle.push(await sidecar.#openShell());
@@ -207,6 +207,7 @@ cat ${log}; exit 1`;
   }
 
   async #attach(command: string[]): Promise<Streams> {
+    const { getContainerRuntimeClient } = await import('testcontainers');
     const container = (await getContainerRuntimeClient()).container.getById(this.#container.getId());
     const exec = await container.exec({ Cmd: command, AttachStdin: true, AttachStdout: true });
     const [input, output] = [await exec.start({ hijack: true, stdin: true }), new PassThrough()];
@@ -216,13 +217,17 @@ cat ${log}; exit 1`;
   }
 }
 
-class FaultsContainer extends GenericContainer {
-  protected override async beforeContainerCreated(): Promise<void> {
-    this.hostConfig.Init = true;
-    this.hostConfig.SecurityOpt = ['no-new-privileges:true'];
-    this.hostConfig.ReadonlyRootfs = true;
-    // for captured packets, and for the here-strings of bash
-    this.hostConfig.Tmpfs = { '/tmp': 'rw,noexec,size=16m' };
-    this.hostConfig.PidsLimit = 64;
+async function faultsContainer(): Promise<GenericContainer> {
+  const { GenericContainer, PullPolicy } = await import('testcontainers');
+  class FaultsContainer extends GenericContainer {
+    protected override async beforeContainerCreated(): Promise<void> {
+      this.hostConfig.Init = true;
+      this.hostConfig.SecurityOpt = ['no-new-privileges:true'];
+      this.hostConfig.ReadonlyRootfs = true;
+      // for captured packets, and for the here-strings of bash
+      this.hostConfig.Tmpfs = { '/tmp': 'rw,noexec,size=16m' };
+      this.hostConfig.PidsLimit = 64;
+    }
   }
+  return new FaultsContainer(FAULTS_IMAGE).withPullPolicy(PullPolicy.neverPull());
 }

@@ -9,7 +9,7 @@ import { z } from 'zod';
 import type { Check } from '../../core/fault.ts';
 import { answers } from '../cluster/ask-node.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
-import { NODE_IMAGE } from '../../backends/docker/image.ts';
+import { NODE_IMAGE } from '../cluster/containers/image.ts';
 import type { Cluster } from '../../core/cluster.ts';
 import type { FaultKind } from '../../core/fault-kind.ts';
 import type { SpecOf } from '../../core/fault-spec.ts';

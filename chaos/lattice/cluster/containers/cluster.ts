@@ -20,15 +20,15 @@ import { ComposeCluster } from '../../../backends/docker/cluster.ts';
 import type { Replica } from '../../../backends/docker/cluster.ts';
 import { connectEngine, labelsOf, NUMBER_LABEL, runToEnd } from '../../../backends/docker/engine.ts';
 import type { Inspection } from '../../../backends/docker/engine.ts';
+import { ensureFaultsImage } from '../../../backends/docker/image.ts';
 import {
   CHECKOUT,
-  ensureFaultsImage,
   ensureGuestImage,
   ensureNodeImage,
   guestImageOf,
   nodeImageOf,
   requireOtherImage,
-} from '../../../backends/docker/image.ts';
+} from './image.ts';
 import { LatticeContainer, STATE_ROOT } from './node.ts';
 import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from '../../../backends/docker/lend-clocks.ts';
 import type { NetworkHooks } from '../../../backends/docker/network/network.ts';

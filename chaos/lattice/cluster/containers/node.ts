@@ -3,7 +3,7 @@ import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../../core/cluster
 import type { Answer, Death, FreezeHow, Hogs, StopReport } from '../../../core/cluster.ts';
 import { FaultError } from '../../../core/fault.ts';
 import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
-import { isCrash } from '../../../backends/crash.ts';
+import { isCrash } from '../crash.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
 import { labelsOf } from '../../../backends/docker/engine.ts';

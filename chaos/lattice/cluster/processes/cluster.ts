@@ -1,6 +1,6 @@
 /**
  * A cluster of real node processes on loopback, without Docker. Each pair of nodes has one proxy per direction and
- * lung (../../../backends/processes/proxy.ts), which can cut their traffic. Everything lives in one temporary directory, which
+ * lung (./proxy.ts), which can cut their traffic. Everything lives in one temporary directory, which
  * `close` removes.
  */
 import { execFile } from 'node:child_process';
@@ -10,12 +10,12 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { TcpProxy } from '../../../backends/processes/proxy.ts';
+import { TcpProxy } from './proxy.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
 import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import { Reaper } from '../../../backends/reaper.ts';
-import { freePorts } from '../../../backends/processes/free-ports.ts';
+import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
 import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from '../../../backends/processes/run-file.ts';
 import type { CloseReport, Network } from '../../../core/cluster.ts';

@@ -4,7 +4,7 @@
  */
 import net from 'node:net';
 import type { Check } from '../../../core/fault.ts';
-import type { Condition, TcpProxy } from '../../../backends/processes/proxy.ts';
+import type { Condition, TcpProxy } from './proxy.ts';
 import { checkMatrix } from '../../../backends/matrix.ts';
 import type { Reach } from '../../../backends/matrix.ts';
 import type { Lung } from '../lungs.ts';

@@ -5,7 +5,7 @@
 import { OWN_TRAFFIC } from '../../../backends/matrix.ts';
 import { evidenceOf } from '../../../core/fault.ts';
 import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../../core/fault.ts';
-import type { Condition, ProxyCounts } from '../../../backends/processes/proxy.ts';
+import type { Condition, ProxyCounts } from './proxy.ts';
 import type { CutSpec, Network } from '../../../core/cluster.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
 import { holdsGrudge, isMutual } from '../../../core/grudges.ts';

@@ -1,13 +1,13 @@
 import net from 'node:net';
 import { once } from 'node:events';
-import type { Grudges } from '../../core/fault-spec.ts';
-import type { Fault } from '../../core/fault.ts';
-import { poll } from '../../core/util/poll.ts';
+import type { Grudges } from '../../../core/fault-spec.ts';
+import type { Fault } from '../../../core/fault.ts';
+import { poll } from '../../../core/util/poll.ts';
 import { TcpProxy } from './proxy.ts';
-import { networkOf } from '../../lattice/cluster/processes/network.ts';
-import { Links } from '../../lattice/cluster/processes/links.ts';
-import { oneWay, isolate } from '../../core/grudges.ts';
-import { offered } from '../../faults/parts/offered.ts';
+import { networkOf } from './network.ts';
+import { Links } from './links.ts';
+import { oneWay, isolate } from '../../../core/grudges.ts';
+import { offered } from '../../../faults/parts/offered.ts';
 
 const CUT = { silence: 'both' } as const;
 /** Without the matrix: behind these proxies stand no nodes. */
