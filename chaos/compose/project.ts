@@ -138,7 +138,7 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
     const isItsImage = ([, { image }]: (typeof builders)[number]): boolean =>
       image !== undefined && image === service.image;
     const builder = build === undefined ? builders.find(isItsImage)?.[0] : name;
-    const struck = Object.hasOwn(target.services, name) ? target.services[name] : undefined;
+    const listed = Object.hasOwn(target.services, name) ? target.services[name] : undefined;
     // Only the owner of a network can publish the ports in it.
     const inNetwork = Object.entries(target.services).filter(
       ([one]) => networkOwnerOf(one, project) === name,
@@ -150,7 +150,7 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
       ...(fixed !== undefined && aliased(rest['networks'], fixed)),
       // Drop the user's labels: with them, a proxy on this machine could send real requests to the copy.
       labels,
-      deploy: { ...deploy, replicas: struck?.replicas ?? scale ?? deploy?.replicas ?? 1 },
+      deploy: { ...deploy, replicas: listed?.replicas ?? scale ?? deploy?.replicas ?? 1 },
       ports: [...new Set(inNetwork.flatMap(([, { ports }]) => Object.values(ports)))].map((port) => ({
         target: numberOf(port),
         ...(!isTcp(port) && { protocol: 'udp' }),

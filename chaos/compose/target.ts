@@ -1,5 +1,5 @@
 /**
- * A target is a file that describes somebody's compose project to the lab: which services may be struck, their ports,
+ * A target is a file that describes somebody's compose project to the lab: which services may get faults, their ports,
  * how to ask them, what they claim, and which experiments make up their gate.
  *
  * @see docs/reference/targets.md

@@ -1,6 +1,6 @@
 /**
  * Draws the schedules of a search. Each run uses only some kinds of fault, so that no kind hides the effect of another.
- * Within those, it takes what has been tried least. A second fault may strike at a moment that the first one causes.
+ * Within those, it takes what has been tried least. A second fault may begin at a moment that the first one causes.
  *
  * @see Groce, Zhang, Eide, Chen, Regehr: Swarm Testing, ISSTA 2012
  */
@@ -10,7 +10,7 @@ import type { Layout } from '../core/scenario/scenario.ts';
 /**
  *     calm       after a recovery, with no other fault
  *     overlap    in the middle of another fault
- *     election   0.5 to 2 s after the leader was struck
+ *     election   0.5 to 2 s after the leader was hit
  *     start      within 0.5 s after a node was started again
  *     recovery   0.5 to 2 s after another fault was lifted
  */

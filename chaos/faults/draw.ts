@@ -42,7 +42,7 @@ function grudges(nodes: readonly string[], random: () => number): Grudges {
 }
 
 /** Process faults, which may come on top of a partition. */
-const STRUCK: readonly Make[] = [
+const PROCESSES: readonly Make[] = [
   (nodes, random) => ({ kind: 'kill', nodes: someOf(nodes, random) }),
   (nodes, random) => ({
     kind: 'freeze',
@@ -73,7 +73,15 @@ const MACHINES: readonly Make[] = [
   (nodes, random) => ({ kind: 'restart-elsewhere', nodes: [oneOf(nodes, random)] }),
 ];
 
-const ANY: readonly Make[] = [partition, partition, partition, partition, ...STRUCK, ...STRUCK, ...MACHINES];
+const ANY: readonly Make[] = [
+  partition,
+  partition,
+  partition,
+  partition,
+  ...PROCESSES,
+  ...PROCESSES,
+  ...MACHINES,
+];
 
 /**
  * @param roles ports that a partition may cut alone. The nodes must use them with each other, or the cut is unproven
@@ -92,7 +100,7 @@ export function drawFaults(context: PlanContext, roles: readonly string[] = []):
         round,
         at: at + INSIDE_MS,
         holdMs: holdMs - 2 * INSIDE_MS,
-        spec: drawOne(STRUCK, context, roles),
+        spec: drawOne(PROCESSES, context, roles),
       });
   }
 }

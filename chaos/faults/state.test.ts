@@ -48,7 +48,7 @@ it.each(['torn', 'flipped'] as const)('gives a %s file back only to a node that 
   await picky.inject();
   expect(await picky.evidence()).toMatchObject({ ok: true });
   expect(await picky.heal()).toMatchObject({
-    checks: [{ claim: expect.stringContaining('refused to start') }],
+    checks: [{ claim: 'a runs again' }, { claim: expect.stringContaining('refused to start') }],
   });
   const careless = faultOf(spec);
   await careless.inject();

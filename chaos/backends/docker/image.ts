@@ -1,5 +1,5 @@
 /**
- * Makes sure that the image under test was built from this source. The image has a label with a hash of all its inputs,
+ * Makes sure that an image was built from the present source. The image has a label with a hash of all its inputs,
  * and is built again if that hash differs.
  */
 import { spawn } from 'node:child_process';

@@ -18,7 +18,7 @@ describe('the table of a fault', () => {
     expect(table).toContain(
       'meta l4proto @lease meta mark != 2791 ip daddr 172.18.0.3 tcp dport 9000 counter redirect to :12345',
     );
-    expect(table).toContain('meta mark != 2791 ip daddr . tcp dport @struck counter reject with tcp reset');
+    expect(table).toContain('meta mark != 2791 ip daddr . tcp dport @pairs counter reject with tcp reset');
     const rules = table.split('\n').filter((line) => /redirect|reject/.test(line));
     expect(rules).toHaveLength(2);
     for (const rule of rules) expect(rule).toMatch(/^ +meta l4proto @lease /);
@@ -28,8 +28,8 @@ describe('the table of a fault', () => {
     const table = renderTable(TABLE, { kind: 'pairs', how: 'drop', pairs: PAIRS }, 60);
     expect(table).toContain('elements = { 172.18.0.3 . 9000, 172.18.0.4 . 9000 }');
     expect(table).toContain('hook input');
-    expect(table).toContain('meta l4proto @lease ip saddr . tcp dport @struck drop');
-    expect(table).toContain('meta l4proto @lease ip saddr . tcp sport @struck drop');
+    expect(table).toContain('meta l4proto @lease ip saddr . tcp dport @pairs drop');
+    expect(table).toContain('meta l4proto @lease ip saddr . tcp sport @pairs drop');
     expect(table).not.toContain('output');
   });
 
@@ -40,7 +40,7 @@ describe('the table of a fault', () => {
     const block = { kind: 'pairs', how: 'drop', pairs } as const;
     const table = renderTable(TABLE, block, 60);
     expect(table).toContain('elements = { fd00::3 . 9000 }');
-    expect(table).toContain('ip6 saddr . tcp sport @struck6 drop');
+    expect(table).toContain('ip6 saddr . tcp sport @pairs6 drop');
     expect(table).toContain('meta l4proto udp ip saddr @apart drop');
     expect(table).toContain('meta l4proto tcp ip6 saddr @apart6 drop');
     expect(table.match(/@lease/g)).toHaveLength(ruleCountOf(block));
@@ -50,24 +50,23 @@ describe('the table of a fault', () => {
     const pairs = [...PAIRS, { peer: '172.18.0.3', port: '9000/udp' }] as const;
     const block = { kind: 'pairs', how: 'reset', pairs } as const;
     const table = renderTable(TABLE, block, 60);
-    expect(table).toContain('@lease ip saddr . udp sport @struck_udp drop');
+    expect(table).toContain('@lease ip saddr . udp sport @pairs_udp drop');
     expect(table.match(/@lease/g)).toHaveLength(ruleCountOf(block));
     expect(renderTable(TABLE, { kind: 'loss', pairs, percent: 5 }, 60)).toContain(
-      'udp dport @struck_udp goto lossy',
+      'udp dport @pairs_udp goto lossy',
     );
-    const set = { name: 'struck_udp', elem: [{ concat: ['172.18.0.3', 9000] }] };
+    const set = { name: 'pairs_udp', elem: [{ concat: ['172.18.0.3', 9000] }] };
     expect(parseTable(JSON.stringify({ nftables: [{ set }] })).pairs).toMatchObject([{ port: '9000/udp' }]);
   });
 
   it('tells both ends where it resets, because it lets the other end’s reset in', () => {
     const table = renderTable(TABLE, { kind: 'pairs', how: 'reset', pairs: PAIRS }, 60);
-    expect(table).toContain('tcp flags & rst == 0 ip saddr . tcp dport @struck reject with tcp reset');
+    expect(table).toContain('tcp flags & rst == 0 ip saddr . tcp dport @pairs reject with tcp reset');
   });
 
   it.each([
     ['pairs', { kind: 'pairs', how: 'drop', pairs: PAIRS }],
     ['loss', { kind: 'loss', pairs: PAIRS, percent: 20 }],
-    ['rate', { kind: 'rate', pairs: PAIRS, kBps: 50 }],
     ['names', { kind: 'dns' }],
   ] as const)('has no rule for %s without a lease that the kernel ends', (_, block) => {
     const lines = renderTable(TABLE, block, 60).split('\n');
@@ -102,7 +101,6 @@ describe('the table of a fault', () => {
     ['an address with something behind it', TABLE, pairs('172.18.0.3; flush ruleset', 9000), 60],
     ['a port that is none', TABLE, pairs('172.18.0.3', 0), 60],
     ['no lease', TABLE, { kind: 'dns' }, 0],
-    ['a rate of nothing', TABLE, { kind: 'rate', pairs: PAIRS, kBps: 0 }, 60],
     ['nothing to stop', TABLE, { kind: 'pairs', how: 'drop', pairs: [] }, 60],
     ['a loss of everything', TABLE, { kind: 'loss', pairs: PAIRS, percent: 100 }, 60],
     ['a table of somebody else', 'filter', { kind: 'dns' }, 60],
@@ -128,7 +126,7 @@ describe('the table of a fault', () => {
   });
 
   it('reads elements that count nothing as well', () => {
-    const set = { name: 'struck', elem: [{ concat: ['172.17.0.3', 9000] }] };
+    const set = { name: 'pairs', elem: [{ concat: ['172.17.0.3', 9000] }] };
     expect(parseTable(JSON.stringify({ nftables: [{ set }] })).pairs).toEqual([
       { peer: '172.17.0.3', port: 9000, packets: 0, bytes: 0 },
     ]);
@@ -158,7 +156,7 @@ const LISTED = JSON.stringify({
     },
     {
       set: {
-        name: 'struck',
+        name: 'pairs',
         table: TABLE,
         type: ['ipv4_addr', 'inet_service'],
         elem: [{ elem: { val: { concat: ['172.17.0.3', 9000] }, counter: { packets: 7, bytes: 420 } } }],

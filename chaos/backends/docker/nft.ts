@@ -26,7 +26,6 @@ const LAB_MARK = 0xae7;
 export type Block =
   | { readonly kind: 'pairs'; readonly how: 'drop' | 'reset'; readonly pairs: readonly Pair[] }
   | { readonly kind: 'loss'; readonly pairs: readonly Pair[]; readonly percent: number }
-  | { readonly kind: 'rate'; readonly pairs: readonly Pair[]; readonly kBps: number }
   | { readonly kind: 'delay'; readonly pairs: readonly DelayedPair[] }
   | { readonly kind: 'dns' };
 
@@ -63,13 +62,11 @@ const FAMILIES = [
 ] as const;
 /** The sets of pairs: addresses with TCP ports, with UDP ports, and alone. */
 const SETS = [
-  { name: 'struck', protocol: 'tcp' },
-  { name: 'struck_udp', protocol: 'udp' },
+  { name: 'pairs', protocol: 'tcp' },
+  { name: 'pairs_udp', protocol: 'udp' },
   { name: 'apart', protocol: null },
 ] as const;
 const NAME = /^aethel_lab_[a-z0-9_]{1,32}$/;
-/** The kernel's token bucket holds one second of traffic plus this much. All of it may pass at once after a pause. */
-const BURST_KBYTES = 16;
 const LEASE_SECONDS_MAX = 3_600;
 
 /** @param leaseSeconds 1–3600. Throws RangeError on anything that is not exactly an address, a port or a number. */
@@ -90,11 +87,6 @@ export function renderRenewal(table: string, leaseSeconds: number): string {
   return `delete element inet ${named(table)} lease { tcp, udp }
 add element inet ${table} lease { ${leases(leaseSeconds)} }
 `;
-}
-
-/** What a rate lets through at once after a pause, in bytes. */
-export function bucketBytes(kBps: number): number {
-  return (kBps + BURST_KBYTES) * 1024;
 }
 
 /** Deletes the table; works whether or not it is there. */
@@ -123,27 +115,14 @@ function renderBlock(block: Block): string {
           ? ['tcp', 'udp'].map((one) => `meta l4proto ${one} ${stop(one, `${ip} saddr @${name}`)}`)
           : ['dport', 'sport'].map((end) => stop(protocol, `${ip} saddr . ${protocol} ${end} @${name}`)),
       );
-      return renderPairs(block.pairs, '    counter\n') + renderHook('input', rules);
+      return renderPairs(block.pairs, '    counter\n') + renderHook(rules);
     }
     case 'loss':
-      return `${renderPairs(block.pairs)}${renderChain(block.pairs, 'input', 'lossy')}  chain lossy {
+      return `${renderPairs(block.pairs)}${renderChain(block.pairs, 'lossy')}  chain lossy {
     counter
     numgen random mod 100 < ${whole(block.percent, 99)} counter drop
   }
 `;
-    case 'rate': {
-      // Each direction has its own limit. Excess packets are dropped, and TCP adapts to the rate.
-      const rate = `${whole(block.kBps, 1_000_000)} kbytes/second burst ${BURST_KBYTES} kbytes`;
-      const limit = `limit rate over ${rate} counter drop`;
-      const chains = renderChain(block.pairs, 'input', 'into') + renderChain(block.pairs, 'output', 'outof');
-      return `${renderPairs(block.pairs)}${chains}  chain into {
-    ${limit}
-  }
-  chain outof {
-    ${limit}
-  }
-`;
-    }
     case 'delay': {
       const detours = block.pairs.map(
         ({ peer, port: to, listen }) =>
@@ -157,7 +136,7 @@ function renderBlock(block: Block): string {
 ${detours.join('')}  }
   chain output {
     type filter hook output priority -10; policy accept;
-    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr . tcp dport @struck counter reject with tcp reset
+    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr . tcp dport @pairs counter reject with tcp reset
   }
 `;
     }
@@ -205,18 +184,17 @@ ${counter}    elements = { ${elements.join(', ')} }
     .join('');
 }
 
-/** Everything between this node and the others passes through the chain `to`. */
-function renderChain(pairs: readonly Pair[], hook: 'input' | 'output', to: string): string {
-  const other = hook === 'input' ? 'saddr' : 'daddr';
+/** Everything from the others passes through the chain `to`. */
+function renderChain(pairs: readonly Pair[], to: string): string {
   const rules = setsOf(pairs).flatMap(({ name, ip, protocol }) =>
-    ['dport', 'sport'].map((end) => `${ip} ${other} . ${protocol} ${end} @${name} goto ${to}`),
+    ['dport', 'sport'].map((end) => `${ip} saddr . ${protocol} ${end} @${name} goto ${to}`),
   );
-  return renderHook(hook, rules);
+  return renderHook(rules);
 }
 
-function renderHook(hook: 'input' | 'output', rules: readonly string[]): string {
-  return `  chain ${hook} {
-    type filter hook ${hook} priority -10; policy accept;
+function renderHook(rules: readonly string[]): string {
+  return `  chain input {
+    type filter hook input priority -10; policy accept;
 ${rules.map((rule) => `    meta l4proto @lease ${rule}\n`).join('')}  }
 `;
 }

@@ -22,7 +22,6 @@ interface Streams {
 /** An answer over a bridge takes microseconds. TCP resends a SYN only after 1 s, so one lost SYN shows as silent. */
 const PROBE_SECONDS = 0.7;
 
-const DOWNLOAD_MS = 15_000;
 const PROBE = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
 const DELAY_PROXY = readFileSync(new URL('./delay-proxy.pl', import.meta.url), 'utf8');
 /**
@@ -103,24 +102,6 @@ export class Sidecar {
   /** @returns whether a name of the lab's network has an address, as seen from this namespace */
   async resolves(name: string): Promise<boolean> {
     return (await this.shell('timeout 2 getent hosts "$1" >/dev/null; echo $?', name)) === '0';
-  }
-
-  /**
-   * Downloads the node's OpenAPI document (tens of kilobytes, always available) repeatedly, until `bytesWanted` have
-   * arrived or the time is up.
-   */
-  async download(
-    host: string,
-    port: number,
-    bytesWanted: number,
-  ): Promise<{ readonly bytes: number; readonly ms: number }> {
-    const read = `n=0; s=$(date +%s%3N); end=$((s + ${DOWNLOAD_MS}))
-while [ $n -lt ${Math.ceil(bytesWanted)} ] && now=$(date +%s%3N) && [ $now -lt $end ]; do
-  exec 3<>"/dev/tcp/$1"; printf 'GET /openapi.json HTTP/1.0\\r\\n\\r\\n' >&3
-  n=$((n + $(timeout $(((end - now) / 1000 + 1)) cat <&3 | wc -c))); exec 3>&-
-done; echo "$n $(($(date +%s%3N) - s))"`;
-    const [bytes = 0, ms = 0] = (await this.shell(read, `${host}/${port}`)).split(' ').map(Number);
-    return { bytes, ms: Math.max(1, ms) };
   }
 
   /**

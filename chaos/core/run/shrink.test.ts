@@ -10,7 +10,7 @@ import { FAULT } from '../history/events.ts';
 
 const HOLD_MS = 2_000;
 
-/** Fails whenever node2 is struck by SIGKILL: what a run is to be shrunk to. */
+/** Fails whenever node2 is ended by SIGKILL: what a run is to be shrunk to. */
 const neverKilled: Checker = {
   name: 'never-killed',
   claim: 'node2 is never killed',

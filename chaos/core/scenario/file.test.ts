@@ -32,10 +32,10 @@ describe('a scenario file', () => {
   it('hits each node in turn, as often as it says', () => {
     const steps = stepsOf(withStep('kill: each, at: 1s, for: 1s, every: 2s, times: 2'));
     expect(steps.map(({ at }) => at)).toEqual(Array.from({ length: 10 }, (_, i) => 1_000 + 2_000 * i));
-    const struck = steps.flatMap((step) =>
+    const affected = steps.flatMap((step) =>
       step.do === 'fault' && 'nodes' in step.spec ? step.spec.nodes : [],
     );
-    expect(struck.toSorted()).toEqual([...NODES, ...NODES].toSorted());
+    expect(affected.toSorted()).toEqual([...NODES, ...NODES].toSorted());
   });
 
   it.each([

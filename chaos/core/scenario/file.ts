@@ -53,7 +53,16 @@ export function readScenarioFile(
   const parsed = parseText(source, fileSchema(target, fitting), file);
   const { name, hypothesis, steps, claims, except, seed, ...settings } = parsed;
   const says = hypothesis ?? name;
-  return { name, says, claims, except, seed, source, settings, steps: (cast) => plannedOf(steps, cast) };
+  return {
+    name,
+    says,
+    claims,
+    except,
+    seed,
+    source,
+    settings,
+    steps: (context) => plannedOf(steps, context),
+  };
 }
 
 /** @param properties default: those that the file states */
@@ -113,9 +122,9 @@ function fileSchema<Steps extends z.ZodType>(target: TargetSchema, steps: Steps)
 }
 
 function problemOf(steps: readonly FileStep[], target: TargetSchema, layout: Layout): string | null {
-  const trial = scheduled({ name: '', says: '', steps: (cast) => plannedOf(steps, cast) });
+  const draft = scheduled({ name: '', says: '', steps: (context) => plannedOf(steps, context) });
   try {
-    const schedule = trial.schedule({ layout, seed: 0, rounds: 1, durationMs: null, supports: () => null });
+    const schedule = draft.schedule({ layout, seed: 0, rounds: 1, durationMs: null, supports: () => null });
     if (schedule.steps.length > STEPS_MAX)
       return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
     return roundsOf(schedule).flatMap((round) => target.problemOf?.(round) ?? [])[0] ?? null;

@@ -24,7 +24,7 @@ const fields = {
   from: z.string().min(1).max(200).optional().describe('the cluster starts with this image'),
 };
 
-/** The image that the trial upgrades to; test/faults/next-image.ts builds it. */
+/** The image that the example upgrades to; test/faults/next-image.ts builds it. */
 export const NEXT_IMAGE = `${NODE_IMAGE}-next`;
 
 export const upgrade: FaultKind<SpecOf<typeof fields>, ContainerCluster> = {

@@ -12,7 +12,7 @@ import { longestUnseenMs } from '../store/unique-facts.ts';
 import type { Fact } from '../store/unique-facts.ts';
 
 /** Times on the history's clock. */
-export interface Struck {
+export interface Observed {
   readonly id: number;
   readonly spec: FaultSpec;
   /** in force somewhere */
@@ -35,8 +35,8 @@ export async function untilNoticed(play: Play, spec: FaultSpec): Promise<number 
   );
 }
 
-export function measureInForce(play: Play, struck: Struck): void {
-  const { spec, begunAt: from, noticedAt, id: round } = struck;
+export function measureInForce(play: Play, observed: Observed): void {
+  const { spec, begunAt: from, noticedAt, id: round } = observed;
   if (noticedAt !== null)
     play.measured({
       what: 'killed → noticed by all other nodes',
@@ -56,12 +56,16 @@ export function measureInForce(play: Play, struck: Struck): void {
     const latest = play.observer.latest(node);
     const at = latest?.status.sync_mode === mode ? latest.modeSince : Infinity;
     play.measured({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
-    if (mode === 'HTTP') measureFirstOverHttp(play, struck, node);
+    if (mode === 'HTTP') measureFirstOverHttp(play, observed, node);
   }
 }
 
 /** Measures only writes made after the cut was complete, because only HTTP can have carried them. */
-function measureFirstOverHttp(play: Play, { wholeAt, begunAt: from, id: round }: Struck, node: string): void {
+function measureFirstOverHttp(
+  play: Play,
+  { wholeAt, begunAt: from, id: round }: Observed,
+  node: string,
+): void {
   const crossing = play.facts.facts.filter(({ invokedAt }) => invokedAt > wholeAt);
   const outgoing = crossing.filter((fact) => fact.node === node).flatMap(arrivals);
   const incoming = crossing.flatMap((fact) => fact.seenAt.get(node) ?? []);
@@ -77,7 +81,7 @@ function arrivals({ seenAt }: Fact): readonly number[] {
 
 export function measureLifted(
   play: Play,
-  { spec, begunAt: from, id: round }: Struck,
+  { spec, begunAt: from, id: round }: Observed,
   liftedAt: number,
 ): void {
   const { facts, history, members } = play;

@@ -14,7 +14,7 @@ import { Clients } from '../store/clients.ts';
 import { Payers } from '../ledger/payers.ts';
 import { TWO_SITES } from '../ledger/sites.ts';
 import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
-import type { Struck } from './measures.ts';
+import type { Observed } from './measures.ts';
 import { Reactions } from './reactions.ts';
 import { Settings } from '../settings.ts';
 import { closeStage, openStage } from '../context.ts';
@@ -80,16 +80,16 @@ export class LatticeDriver implements Running {
     // Start watching before the injection: the engine may report the end of a node long after the others noticed it.
     const noticing = isAlone() ? untilNoticed(play, spec) : Promise.resolve(null);
     noticing.catch(() => undefined);
-    let struck: Struck | null = null;
+    let observed: Observed | null = null;
     return {
       inForce: async ({ begunAt, completeAt, hold }) => {
-        struck = { id, spec, begunAt, wholeAt: completeAt, noticedAt: await noticing };
+        observed = { id, spec, begunAt, wholeAt: completeAt, noticedAt: await noticing };
         await hold();
         await reaction.inForce();
-        if (isAlone()) measureInForce(play, struck);
+        if (isAlone()) measureInForce(play, observed);
       },
       healed: async (at) => {
-        if (isAlone() && struck !== null) measureLifted(play, struck, at);
+        if (isAlone() && observed !== null) measureLifted(play, observed, at);
         await reaction.healed();
       },
     };

@@ -41,14 +41,14 @@ describe('the schedule of a scenario', () => {
     expect(times).toEqual(times.toSorted((a, b) => a - b));
   });
 
-  it('strikes another node with another seed', () => {
+  it('hits another node with another seed', () => {
     const schedules = Array.from({ length: 20 }, (_, seed) =>
       JSON.stringify(scheduleOf('p2p-cut', seed).steps),
     );
     expect(new Set(schedules).size).toBe(NODES.length);
   });
 
-  it('has every round strike anew, each with its own times', () => {
+  it('has every round choose anew, each with its own times', () => {
     const { steps } = scheduleOf('p2p-cut', 3, { rounds: 20 });
     expect(steps.map(({ round }) => round)).toEqual(Array.from({ length: 20 }, (_, i) => i + 1));
     expect(new Set(steps.map(({ at }) => at)).size).toBe(1);
@@ -76,7 +76,7 @@ describe('the schedule of a scenario', () => {
     expect([...kinds].toSorted()).toEqual(['kill', 'partition']);
   });
 
-  it('of random strikes links by one fault at a time', () => {
+  it('of random disturbs links by one fault at a time', () => {
     for (let seed = 0; seed < 20; seed += 1) {
       const cuts = scheduleOf('random', seed, { durationMs: 600_000 }).steps.filter(
         (step) => step.do === 'fault' && step.spec.kind === 'partition',

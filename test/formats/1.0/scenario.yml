@@ -27,7 +27,6 @@ steps:
   - { loss: first, percent: 5, ports: [p2p] }
   - { latency: first }
   - { latency: first, by: 1s, jitter: 20ms }
-  - { bandwidth: first, kBps: 100 }
   - { clock: first, jumpMs: -5000, driftPpm: 100 }
   - { corrupt: first, file: store/data.mdb, how: flipped, seed: 3 }
   - { backup: first }

@@ -64,7 +64,7 @@ export class RuleFault implements Fault {
     const own = this.#own;
     checks.push(...((await this.#plan.measured?.(this.#rules, standings)) ?? []));
     if (counted.some(({ holds }) => !holds)) {
-      // Nodes may send nothing over an idle lung for ten seconds, and nodes that were down send little.
+      // Nodes may send nothing to an idle port for seconds, and nodes that were down send little.
       await this.#dial(counted);
       standings = await this.#rules.read(this.#plan);
       counted = this.#counted(standings);

@@ -1,7 +1,7 @@
 /** One checker for each property. All of them ask the same model. */
 import { judged, sometimes } from '../../../core/checker.ts';
 import type { Checker, Condition, Finding } from '../../../core/checker.ts';
-import { PROPERTIES, TRIALS } from './properties.ts';
+import { PROPERTIES, SITUATIONS } from './properties.ts';
 import type { Property } from './properties.ts';
 import { StoreModel } from './store.ts';
 
@@ -18,15 +18,17 @@ export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Pr
 
 function findingOf(property: Property, model: StoreModel): Finding {
   const faults = model.judge();
-  const counts = PROPERTIES[property].needs.map((trial) => [trial, model.trials.get(trial) ?? 0] as const);
-  const texts = counts.map(([trial, count]) => `${TRIALS[trial]} × ${count}`);
+  const counts = PROPERTIES[property].needs.map(
+    (situation) => [situation, model.situations.get(situation) ?? 0] as const,
+  );
+  const texts = counts.map(([situation, count]) => `${SITUATIONS[situation]} × ${count}`);
   const finding = sometimes(
     judged(
       model.violations.get(property) ?? [],
       `judged: ${texts.join('; ')}`,
       property === 'lost-writes' ? { lost: model.lostKeys.size } : {},
     ),
-    ...counts.map(([trial, count]): Condition => [count > 0, TRIALS[trial]]),
+    ...counts.map(([situation, count]): Condition => [count > 0, SITUATIONS[situation]]),
     [model.unread.size === 0, `no final read of ${[...model.unread].join(', ')}`],
   );
   const hasRestarts = property === 'lost-writes' && faults.hasRestarted(null, -Infinity, Infinity);

@@ -52,13 +52,13 @@ export const PROPERTIES = {
   watch: { claim: 'a watch has every change of its node', promises: [], needs: ['event'] },
 } as const satisfies Record<
   string,
-  { claim: string; promises: readonly PromiseId[]; needs: readonly Trial[] }
+  { claim: string; promises: readonly PromiseId[]; needs: readonly Situation[] }
 >;
 
 export type Property = keyof typeof PROPERTIES;
-export type Trial = keyof typeof TRIALS;
+export type Situation = keyof typeof SITUATIONS;
 
-export const TRIALS = {
+export const SITUATIONS = {
   write: 'a write that must survive',
   delete: 'a delete that must survive',
   majority: 'a write with w=majority',

@@ -13,7 +13,7 @@ import { LEDGER_PREFIX, PAGE_SIZE } from '../../keys.ts';
 import { Faults } from './faults.ts';
 import { CLOCK_AFTERMATH_MS, hasTtl, isOneRecord, KeyModel } from './key.ts';
 import type { Anomaly, Read } from './key.ts';
-import type { Property, Trial } from './properties.ts';
+import type { Property, Situation } from './properties.ts';
 import type { Op, OpOf } from '../../../core/history/op.ts';
 import { Calls } from '../../../core/history/call.ts';
 import type { Call, CallOf } from '../../../core/history/call.ts';
@@ -34,7 +34,7 @@ type Place = { readonly at: number; readonly node: string };
 export class StoreModel {
   readonly violations = new Map<Property, Violation[]>();
   /** how often each thing was judged */
-  readonly trials = new Map<Trial, number>();
+  readonly situations = new Map<Situation, number>();
   readonly lostKeys = new Set<string>();
   /** the nodes without a final read */
   readonly unread: Set<string>;
@@ -205,8 +205,8 @@ export class StoreModel {
     const hadValue = others.some((one) => one.value !== null);
     const mayShow = (values: readonly string[]): boolean =>
       model.explain({ key, node, invokedAt, endedAt, via: 'get', values }, faults) === null;
-    const judge = (property: Property, isRight: boolean, trial?: Trial): void => {
-      if (trial !== undefined) this.#tried(trial);
+    const judge = (property: Property, isRight: boolean, situation?: Situation): void => {
+      if (situation !== undefined) this.#tried(situation);
       if (!isRight)
         this.#object(
           property,
@@ -336,8 +336,8 @@ export class StoreModel {
       this.violations.set(property, [...violations, { what, at, node }]);
   }
 
-  #tried(trial: Trial): void {
-    this.trials.set(trial, (this.trials.get(trial) ?? 0) + 1);
+  #tried(situation: Situation): void {
+    this.situations.set(situation, (this.situations.get(situation) ?? 0) + 1);
   }
 
   #modelOf(key: string): KeyModel {
