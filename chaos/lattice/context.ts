@@ -1,4 +1,4 @@
-/** What the lattice's driver works with: the lab, a client for every node, and an observer of their status. */
+/** What the lattice's workloads share in a run: a client for every node, an observer, and the unique facts. */
 import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
 import { Serial } from '../core/util/serial.ts';
@@ -6,9 +6,12 @@ import type { Lab } from '../core/lab.ts';
 import { Reachability } from './reachability.ts';
 import type { Member } from './member.ts';
 import { Observer } from './observer.ts';
+import type { Schedule } from '../core/nemesis/schedule.ts';
+import { Settings } from './settings.ts';
+import { UniqueFacts } from './store/unique-facts.ts';
 import { Recorder } from './store/recorder.ts';
 
-export interface Stage extends Lab {
+export interface Context extends Lab {
   readonly cluster: OpenedCluster;
   readonly members: readonly Member[];
   readonly recorder: Recorder;
@@ -16,13 +19,25 @@ export interface Stage extends Lab {
   readonly reachability: Reachability;
   /** one at a time, because nodes relay each other's writes */
   readonly captures: Serial;
+  /** every run writes them: they show when the cluster has recovered */
+  readonly facts: UniqueFacts;
 }
 
 /** Above the limit of an answer, so that a slow node does not look like a silent one. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-/** The observer polls from now on. @param statusEveryMs also the measurement error of every mode change */
-export function openStage(lab: Lab, cluster: OpenedCluster, statusEveryMs: number): Stage {
+const CONTEXTS = new WeakMap<Lab, Context>();
+
+/** The one context of this run. Its observer polls from the first call on, until `closeContext`. */
+export function contextOf(lab: Lab, schedule: Schedule): Context {
+  const context = CONTEXTS.get(lab) ?? open(lab, schedule);
+  CONTEXTS.set(lab, context);
+  return context;
+}
+
+function open(lab: Lab, { settings }: Schedule): Context {
+  const { clients, 'status-every': statusEveryMs } = Settings.parse(settings);
+  const cluster = lab.cluster as OpenedCluster;
   const members = cluster.nodes.map((node) => ({
     node,
     client:
@@ -36,18 +51,18 @@ export function openStage(lab: Lab, cluster: OpenedCluster, statusEveryMs: numbe
     cluster.backend,
   );
   lab.history.listen((op) => reachability.add(op));
+  const modules = { ...lab, cluster, members, recorder: new Recorder(lab.history) };
   return {
-    ...lab,
-    cluster,
+    ...modules,
     reachability,
-    captures: new Serial(),
-    members,
     observer,
-    recorder: new Recorder(lab.history),
+    captures: new Serial(),
+    facts: new UniqueFacts(modules, clients.facts),
   };
 }
 
-export async function closeStage({ observer, members }: Stage): Promise<void> {
+export async function closeContext({ facts, observer, members }: Context): Promise<void> {
+  await facts.stop();
   await observer.stop();
   for (const { client } of members) client.close();
 }

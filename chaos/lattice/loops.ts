@@ -1,13 +1,10 @@
-/**
- * A workload: clients that keep sending requests to every node, and record each request and its outcome in the history.
- * It judges nothing.
- */
+/** The loops in which clients keep sending requests, and what those clients work with. */
 import type { History } from '../core/history/history.ts';
 import type { Time } from '../core/util/time.ts';
 import type { Member } from './member.ts';
 import type { Recorder } from './store/recorder.ts';
 
-export interface WorkloadModules {
+export interface ClientModules {
   readonly members: readonly Member[];
   readonly history: History;
   readonly recorder: Recorder;
@@ -18,7 +15,7 @@ export interface WorkloadModules {
   readonly signal: AbortSignal;
 }
 
-/** The loops that a workload is made of. Each loop repeats one action, and its turns never overlap. */
+/** Each loop repeats one action, and its turns never overlap. */
 export class Loops {
   readonly #time: Time;
   #generation = 0;

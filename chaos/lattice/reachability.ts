@@ -1,16 +1,9 @@
 /**
  * What the faults in force leave possible: which mode each node should report, and between which nodes writes must
- * still travel. Checkers ask about the past; the driver asks about now, to know what to wait for.
+ * still travel. Checkers ask about the past; the workload `lungs` asks about now, to know what to wait for.
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
-import {
-  cutsLink,
-  excuses,
-  FaultWindows,
-  isAnythingUnproven,
-  isBlurred,
-  isReachable,
-} from './windows.ts';
+import { cutsLink, excuses, FaultWindows, isAnythingUnproven, isBlurred, isReachable } from './windows.ts';
 import type { FaultWindow } from './windows.ts';
 import { split } from '../core/grudges.ts';
 import { limitMs } from './budgets.ts';

@@ -1,4 +1,4 @@
-/** The fields that a scenario of the lattice may have besides its steps and claims. */
+/** The fields that a scenario of the lattice may have besides its steps. */
 import { z } from 'zod';
 import { Duration } from '../core/util/files.ts';
 
@@ -6,7 +6,7 @@ const everyMs = z.number().min(10).max(86_400_000);
 const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly();
 
 /** The clients' pace. By default five nodes get about 25 writes a second: a third of what two slow cores carry. */
-const Workloads = z.strictObject({
+const Pace = z.strictObject({
   /** on every node */
   facts: pace.default({ writeEveryMs: 400, readEveryMs: 40 }),
   /** between the starts of two scripts, in the whole cluster */
@@ -17,10 +17,13 @@ const Workloads = z.strictObject({
     .readonly()
     .optional(),
 });
-export type Workloads = z.infer<typeof Workloads>;
+export type Pace = z.infer<typeof Pace>;
 
 export const Settings = z.strictObject({
-  clients: Workloads.prefault({}),
+  clients: Pace.prefault({}),
   /** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
   'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
 });
+
+/** The claim of a checker that needs something that only some scenarios do. */
+export const Claim = z.literal(true, 'must be true; only `except` switches a checker off').optional();

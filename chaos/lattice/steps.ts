@@ -5,12 +5,11 @@
 import { isLinkedWithAll } from './cluster/linked.ts';
 import { poll } from '../core/util/poll.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
-import type { Payers } from './ledger/payers.ts';
-import type { Fact, UniqueFacts } from './store/unique-facts.ts';
+import type { Fact } from './store/unique-facts.ts';
 import type { Member } from './member.ts';
 import { LimitExceededError } from '../core/lab.ts';
-import type { Stage } from './context.ts';
 import { LAB } from '../core/history/events.ts';
+import type { Context } from './context.ts';
 
 const STEADY_LIMIT_MS = 60_000;
 const CARRY_LIMIT_MS = 30_000;
@@ -21,28 +20,21 @@ const SETTLE_LIMIT_MS = 15_000;
 const RHYTHM_WRITES = 2;
 const LOOK_EVERY_MS = 5;
 
-/** A stage with the unique facts, which every run writes: they show when the cluster has recovered. */
-export interface Play extends Stage {
-  readonly facts: UniqueFacts;
-  /** the ledger's clients, once they run; only in a scenario that claims `ledger` */
-  payers?: Payers;
-}
-
 /**
  * After a timeout, every node is read all the same: with all faults lifted, a write that is missing now is lost. Nodes
  * that do not answer are skipped.
  */
-export async function readLast(play: Play): Promise<void> {
-  play.progress('last reads');
-  await untilEqual(play, SETTLE_LIMIT_MS).catch((error: unknown) => {
+export async function readLast(context: Context): Promise<void> {
+  context.progress('last reads');
+  await untilEqual(context, SETTLE_LIMIT_MS).catch((error: unknown) => {
     if (!(error instanceof LimitExceededError)) throw error;
   });
-  for (const member of play.members) if (member.node.state === 'running') await readFinal(play, member);
+  for (const member of context.members) if (member.node.state === 'running') await readFinal(context, member);
 }
 
 /** Waits until `claim` holds for the observer's latest data. @returns when, on the history's clock */
 export async function until(
-  stage: Stage,
+  context: Context,
   what: string,
   limitMs: number,
   claim: () => boolean,
@@ -50,18 +42,18 @@ export async function until(
   const held = await poll(async () => (claim() ? true : null), {
     everyMs: LOOK_EVERY_MS,
     budgetMs: limitMs,
-    signal: stage.signal,
-    time: stage.time,
+    signal: context.signal,
+    time: context.time,
   });
-  if (held === null) throw new LimitExceededError(what, limitMs, seen(stage));
-  return stage.history.now();
+  if (held === null) throw new LimitExceededError(what, limitMs, seen(context));
+  return context.history.now();
 }
 
 /** Waits until all nodes report P2P, have P2P links to all others, and have equal roots. */
-export async function reachSteadyState(stage: Stage): Promise<void> {
-  const { members, observer } = stage;
-  stage.progress('steady state');
-  await until(stage, 'P2P between all nodes', STEADY_LIMIT_MS, () => {
+export async function reachSteadyState(context: Context): Promise<void> {
+  const { members, observer } = context;
+  context.progress('steady state');
+  await until(context, 'P2P between all nodes', STEADY_LIMIT_MS, () => {
     const latest = members.map(({ node }) => observer.latest(node.name));
     const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
     return (
@@ -72,68 +64,70 @@ export async function reachSteadyState(stage: Stage): Promise<void> {
 }
 
 /** Waits until each of these nodes has acknowledged a few more writes and every running node shows them. */
-export async function keepWriting(stage: Play, writers: readonly Member[]): Promise<void> {
-  const { facts } = stage;
+export async function keepWriting(context: Context, writers: readonly Member[]): Promise<void> {
+  const { facts } = context;
   const goals = writers.map(({ node }) => ({ name: node.name, from: facts.factsOf(node.name).length }));
-  await until(stage, 'new acknowledged writes', CARRY_LIMIT_MS, () =>
+  await until(context, 'new acknowledged writes', CARRY_LIMIT_MS, () =>
     goals.every(({ name, from }) => facts.factsOf(name).length >= from + RHYTHM_WRITES),
   );
   const written = goals.flatMap(({ name, from }) => facts.factsOf(name).slice(from, from + RHYTHM_WRITES));
-  if (!(await facts.allSeen(written, CARRY_LIMIT_MS, stage.signal))) {
-    throw new LimitExceededError('every write on every node', CARRY_LIMIT_MS, seen(stage));
+  if (!(await facts.allSeen(written, CARRY_LIMIT_MS, context.signal))) {
+    throw new LimitExceededError('every write on every node', CARRY_LIMIT_MS, seen(context));
   }
 }
 
 /** Writes once to each of these nodes, all at the same time. */
-export async function writeFresh(stage: Play, writers: readonly Member[]): Promise<readonly Fact[]> {
-  const options = { everyMs: 50, budgetMs: CARRY_LIMIT_MS, signal: stage.signal, time: stage.time };
-  const facts = await Promise.all(writers.map((writer) => poll(() => stage.facts.writeOne(writer), options)));
+export async function writeFresh(context: Context, writers: readonly Member[]): Promise<readonly Fact[]> {
+  const options = { everyMs: 50, budgetMs: CARRY_LIMIT_MS, signal: context.signal, time: context.time };
+  const facts = await Promise.all(
+    writers.map((writer) => poll(() => context.facts.writeOne(writer), options)),
+  );
   return writers.map(({ node: { name: node } }, i) => {
     const fact = facts[i] ?? null;
     if (fact === null)
-      throw new LimitExceededError(`an acknowledged write on ${node}`, CARRY_LIMIT_MS, seen(stage));
+      throw new LimitExceededError(`an acknowledged write on ${node}`, CARRY_LIMIT_MS, seen(context));
     return fact;
   });
 }
 
 /** Waits until every running node shows these writes, and so all earlier facts of their nodes. @returns when */
-export async function untilSeen(stage: Play, fresh: readonly Fact[]): Promise<number> {
-  if (await stage.facts.allSeen(fresh, EQUAL_LIMIT_MS, stage.signal)) return stage.history.now();
-  throw new LimitExceededError('the new writes on every node', EQUAL_LIMIT_MS, seen(stage));
+export async function untilSeen(context: Context, fresh: readonly Fact[]): Promise<number> {
+  if (await context.facts.allSeen(fresh, EQUAL_LIMIT_MS, context.signal)) return context.history.now();
+  throw new LimitExceededError('the new writes on every node', EQUAL_LIMIT_MS, seen(context));
 }
 
 /** After the clients have stopped: waits until all writes have arrived everywhere, and reads every node. */
-export async function readFinals(stage: Play): Promise<void> {
-  const { facts, members, time, signal } = stage;
-  stage.progress('final reads');
+export async function readFinals(context: Context): Promise<void> {
+  const { facts, members, time, signal } = context;
+  context.progress('final reads');
   await untilSeen(
-    stage,
+    context,
     members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1)),
   );
-  await untilExpired(stage);
-  await untilEqual(stage, EQUAL_LIMIT_MS);
+  await untilExpired(context);
+  await untilEqual(context, EQUAL_LIMIT_MS);
   const patience = { everyMs: 250, budgetMs: EQUAL_LIMIT_MS, time, signal };
   for (const member of members)
-    if ((await poll(async () => (await readFinal(stage, member)) || null, patience)) === null)
+    if ((await poll(async () => (await readFinal(context, member)) || null, patience)) === null)
       throw new LimitExceededError(
         `a backup and a listing of ${member.node.name}`,
         EQUAL_LIMIT_MS,
-        seen(stage),
+        seen(context),
       );
 }
 
 /** Only statuses read from now on count, so that equal roots contain the last writes. */
-async function untilEqual(stage: Play, limitMs: number): Promise<void> {
-  const from = stage.history.now();
-  await until(stage, 'equal roots', limitMs, () => {
-    const latest = stage.members.map(({ node }) => stage.observer.latest(node.name));
+async function untilEqual(context: Context, limitMs: number): Promise<void> {
+  const from = context.history.now();
+  await until(context, 'equal roots', limitMs, () => {
+    const latest = context.members.map(({ node }) => context.observer.latest(node.name));
     const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
     return roots.size === 1 && latest.every((observation) => observation !== null && observation.at >= from);
   });
-  stage.history.add(LAB.mark.op('converged'));
+  context.history.add(LAB.mark.op('converged'));
 }
 
-function seen({ members, observer }: Stage): string {
+function seen({ members, observer }: Context): string {
   const nodes = members.map(({ node: { name: node } }) => {
     const latest = observer.latest(node);
     if (latest === null) return `${node} does not answer`;

@@ -7,7 +7,7 @@ import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Target } from '../core/target.ts';
 import { checkersOf } from '../core/run/judgement.ts';
 import { budgets, STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
-import { DIALECT, workloadOf } from './schema.ts';
+import { LATTICE_SCHEMA, workloadsOf } from './schema.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
 import { latticePreparationFor } from './faults/index.ts';
 import { TRANSLATIONS } from './portuguese.ts';
@@ -18,8 +18,8 @@ export type Build = Partial<OpenOptions> & { readonly ledger?: string };
 
 export function lattice({ ledger, ...build }: Build = {}): Target {
   return {
-    ...DIALECT,
-    workloads: [workloadOf(ledger)],
+    ...LATTICE_SCHEMA,
+    workloads: workloadsOf(ledger),
     environment: describeEnvironment,
     title: 'Aethel Lattice',
     properties: Object.keys(PROMISES),
@@ -30,10 +30,10 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     scenarios: SCENARIOS,
     backends: ['containers', 'processes', 'simulated'],
     nodesMin: 3,
-    peerPorts: DIALECT.layout(null).ports,
+    peerPorts: LATTICE_SCHEMA.layout(null).ports,
     // A round gives at least one sample of each time. The simulator is always exact.
     strictRounds: (scenario, backend) =>
-      backend !== 'simulated' && checkersOf(DIALECT, scenario).includes(budgets) ? STRICT_SAMPLES : 1,
+      backend !== 'simulated' && checkersOf(LATTICE_SCHEMA, scenario).includes(budgets) ? STRICT_SAMPLES : 1,
     builderOf: (nodes, backend) => {
       const scale = nodes === null ? '' : `.scale('node', ${nodes})`;
       const on = backend === 'processes' ? ".on('processes')" : '';
@@ -43,7 +43,7 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
     open: async ({ backend, nodes, schedule, ...options }) => {
       const prepare = latticePreparationFor(specsOf(schedule));
-      const count = DIALECT.layout(nodes).nodes.length;
+      const count = LATTICE_SCHEMA.layout(nodes).nodes.length;
       const { seed } = schedule;
       const cluster = await openCluster(backend, { ...build, ...options, nodes: count, seed, prepare });
       return {

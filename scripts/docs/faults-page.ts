@@ -1,7 +1,7 @@
 /** docs/reference/faults.md: the lab's faults, verbs, scenarios and checkers, from the tables that the lab runs on. */
 import { z } from 'zod';
 import type { FaultKind } from '../../chaos/core/fault-kind.ts';
-import { DIALECT } from '../../chaos/lattice/schema.ts';
+import { LATTICE_SCHEMA } from '../../chaos/lattice/schema.ts';
 import { GATE, SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
 import { claimsOf } from '../../chaos/core/scenario/file.ts';
@@ -53,7 +53,7 @@ function faultRow({ name, needs, docs }: FaultKind): string[] {
 }
 
 function verbRows(): readonly string[][] {
-  return Array.from(verbsOf(DIALECT), ([name, { fields, isForAll }]) => [
+  return Array.from(verbsOf(LATTICE_SCHEMA), ([name, { fields, isForAll }]) => [
     code(name),
     isForAll === true ? 'only `all`' : 'any',
     Object.entries(fields).map(fieldOf).join('; '),
@@ -77,8 +77,8 @@ function scenarioRows(): readonly string[][] {
 
 function checkerRows(): readonly string[][] {
   const rows = new Map<string, string[]>();
-  for (const needed of [null, ...Object.keys(claimsOf(DIALECT))]) {
-    const checkers = checkersOf(DIALECT, {
+  for (const needed of [null, ...Object.keys(claimsOf(LATTICE_SCHEMA))]) {
+    const checkers = checkersOf(LATTICE_SCHEMA, {
       claims: needed === null ? {} : { [needed]: true },
       exceptions: {},
     });

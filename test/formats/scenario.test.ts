@@ -1,6 +1,6 @@
 /** The lab's files of 1.0 keep their meaning: the same defaults, and for one seed the same faults on the same nodes. */
 import path from 'node:path';
-import { DIALECT } from '../../chaos/lattice/schema.ts';
+import { LATTICE_SCHEMA } from '../../chaos/lattice/schema.ts';
 import { readOwnScenario } from '../../chaos/lattice/scenarios/index.ts';
 import type { Order } from '../../chaos/core/run/results.ts';
 import { readOrder } from '../../chaos/core/run/run-directory.ts';
@@ -13,7 +13,7 @@ const OPTIONS = { seed: 7, rounds: 1, durationMs: null, supports: () => null };
 
 it('makes the schedule of 1.0 from a scenario with every verb', () => {
   const scenario = readOwnScenario(fixture('scenario.yml'));
-  const schedule = scenario.schedule({ ...OPTIONS, layout: DIALECT.layout(5) });
+  const schedule = scenario.schedule({ ...OPTIONS, layout: LATTICE_SCHEMA.layout(5) });
   const order = frozen<Order>('schedule.json');
   expect(scenario).toMatchObject({ name: order.scenario, says: order.says, seed: order.seed });
   expect(schedule).toMatchObject(order.schedule);

@@ -2,7 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
-import { DIALECT } from '../../lattice/schema.ts';
+import { LATTICE_SCHEMA } from '../../lattice/schema.ts';
 import { checkersOf } from '../run/judgement.ts';
 import { verbsOf } from './verbs.ts';
 import { BadFileError } from '../util/files.ts';
@@ -24,7 +24,7 @@ describe('a scenario file', () => {
       { at: 500, holdMs: 6_000, spec: { kind: 'partition' } },
       { at: 1_500, holdMs: 3_000, spec: { kind: 'freeze', nodes: [expect.any(String)] } },
     ]);
-    expect(checkersOf(DIALECT, scenario).map(({ name }) => name)).toEqual(
+    expect(checkersOf(LATTICE_SCHEMA, scenario).map(({ name }) => name)).toEqual(
       expect.arrayContaining(['lost-writes', 'availability', 'budgets', 'conflicts-surfaced']),
     );
   });
@@ -105,7 +105,7 @@ describe('a scenario file', () => {
     expect(() => read(`${mild}except: { stays-up: it crashes }`)).toThrow(/:3: except: Unrecognized key/);
     const scenario = read(`${mild}except: { lost-writes: the disk is lost }`);
     expect(scenario.exceptions).toEqual({ 'lost-writes': 'the disk is lost' });
-    expect(checkersOf(DIALECT, scenario).map(({ name }) => name)).not.toContain('lost-writes');
+    expect(checkersOf(LATTICE_SCHEMA, scenario).map(({ name }) => name)).not.toContain('lost-writes');
   });
 
   it('cannot take the name of one of ours', () => {
@@ -128,7 +128,7 @@ describe('a scenario file', () => {
       'kind',
       'nodes',
     );
-    const verb = fc.constantFrom(...verbsOf(DIALECT).keys());
+    const verb = fc.constantFrom(...verbsOf(LATTICE_SCHEMA).keys());
     fc.assert(
       fc.property(verb, word, fc.dictionary(field, word, { maxKeys: 2 }), (name, whom, more) => {
         try {
@@ -164,7 +164,7 @@ function withStep(step: string): Scenario {
 
 function scheduleOf(scenario: Scenario): Schedule {
   return scenario.schedule({
-    layout: DIALECT.layout(5),
+    layout: LATTICE_SCHEMA.layout(5),
     seed: 1,
     rounds: 1,
     durationMs: null,

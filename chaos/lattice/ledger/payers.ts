@@ -8,13 +8,13 @@ import { poll } from '../../core/util/poll.ts';
 import { oneOf, shuffled } from '../../core/util/seeded.ts';
 import type { Hold } from '../../core/workload.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../../core/lab.ts';
-import type { Stage } from '../context.ts';
 import { Loops } from '../loops.ts';
 import { Ledger, TWO_SITES } from './sites.ts';
 import type { LedgerProcess, Report, Transfer } from './sites.ts';
 import { LAB } from '../../core/history/events.ts';
 import { LEDGER, PAY, homeOf, completionOf } from './ops.ts';
 import type { Payment } from './ops.ts';
+import type { Context } from '../context.ts';
 
 const RICH = ['rich1', 'rich2', 'rich3'];
 const POOR = ['poor1', 'poor2', 'poor3'];
@@ -30,7 +30,7 @@ const RECOVERY_LIMIT_MS = 45_000;
 const AT_ONCE = 32;
 
 export class Payers {
-  readonly #stage: Stage;
+  readonly #context: Context;
   readonly #ledger: Ledger;
   readonly #loops: Loops;
   /** every transfer that was sent; an id may have several contents */
@@ -42,18 +42,18 @@ export class Payers {
   #ids = 0;
   #isRead = false;
 
-  private constructor(stage: Stage, ledger: Ledger) {
-    this.#stage = stage;
+  private constructor(context: Context, ledger: Ledger) {
+    this.#context = context;
     this.#ledger = ledger;
-    this.#loops = new Loops(stage.time);
+    this.#loops = new Loops(context.time);
   }
 
   /** @param program see `LedgerOptions`. @throws ScenarioUnsupportedError, NodeStartError */
-  static async start(stage: Stage, program?: string): Promise<Payers> {
-    const { cluster, history, signal } = stage;
+  static async start(context: Context, program?: string): Promise<Payers> {
+    const { cluster, history, signal } = context;
     if (cluster.backend === 'simulated' || cluster.nodes.length < Object.values(TWO_SITES).flat().length)
       throw new ScenarioUnsupportedError('the ledger needs four real nodes');
-    stage.progress('starting the ledger');
+    context.progress('starting the ledger');
     const ledger = await Ledger.start({
       cluster,
       sites: TWO_SITES,
@@ -63,24 +63,24 @@ export class Payers {
       died: ({ node, ...death }) => history.add(LAB.died.op(death, node)),
     });
     history.add(LEDGER.genesis.op({ issued: Object.entries(ISSUED), witnesses: Object.entries(TWO_SITES) }));
-    const payers = new Payers(stage, ledger);
+    const payers = new Payers(context, ledger);
     payers.#begin();
     return payers;
   }
 
   /** Kills the process of this node's site and starts it again, or runs a second one beside it for a while. */
   async disturb(kind: 'kill' | 'clone', node: string, hold: Hold): Promise<void> {
-    const { history, progress } = this.#stage;
+    const { history, progress } = this.#context;
     const [site = 'north'] =
       Object.entries(TWO_SITES).find(([, nodes]) => nodes.some((name) => name === node)) ?? [];
     const from = history.now();
     progress(`${kind} of the ledger at ${site}`);
-    const struck = kind === 'clone' ? await this.#ledger.add(site) : this.#processOf(site);
-    await (kind === 'clone' ? struck.start() : struck.kill());
+    const target = kind === 'clone' ? await this.#ledger.add(site) : this.#processOf(site);
+    await (kind === 'clone' ? target.start() : target.kill());
     await hold();
-    await (kind === 'clone' ? this.#ledger.remove(struck) : struck.start());
+    await (kind === 'clone' ? this.#ledger.remove(target) : target.start());
     // It cannot start while its nodes are down. The recovery waits for that.
-    const { time, signal } = this.#stage;
+    const { time, signal } = this.#context;
     await poll(() => this.#processOf(site).report(), {
       everyMs: 100,
       budgetMs: ANSWER_WAIT_MS,
@@ -101,7 +101,7 @@ export class Payers {
       );
       return (isWell && ![...this.#pending].some(isLate)) || null;
     };
-    const { time, signal } = this.#stage;
+    const { time, signal } = this.#context;
     if (await poll(isOver, { everyMs: 200, budgetMs: RECOVERY_LIMIT_MS, time, signal })) return;
     const sites = Array.from(this.#reports, ([site, { status }]) => `${site}: ${status}`);
     const seen = `pending: ${[...this.#pending].filter(isLate).length}; ${sites.join('; ')}`;
@@ -132,13 +132,13 @@ export class Payers {
     if (this.#isRead) return;
     this.#isRead = true;
     await this.#loops.stop();
-    this.#stage.progress('last reads of the ledger');
+    this.#context.progress('last reads of the ledger');
     const { processes } = this.#ledger;
     // If a site has stopped answering, a wait for each transfer would take hours.
-    const until = this.#stage.history.now() + RECOVERY_LIMIT_MS;
+    const until = this.#context.history.now() + RECOVERY_LIMIT_MS;
     for (let from = 0; from < this.#sent.length; from += AT_ONCE) {
-      this.#stage.signal.throwIfAborted();
-      const ms = this.#stage.history.now() < until || from + AT_ONCE >= this.#sent.length ? waitMs : 0;
+      this.#context.signal.throwIfAborted();
+      const ms = this.#context.history.now() < until || from + AT_ONCE >= this.#sent.length ? waitMs : 0;
       const transfers = this.#sent.slice(from, from + AT_ONCE);
       await Promise.all(
         transfers.flatMap((transfer) => processes.map((one) => this.#send(one, transfer, ms, 'final'))),
@@ -153,7 +153,7 @@ export class Payers {
   }
 
   #begin(): void {
-    const { random } = this.#stage;
+    const { random } = this.#context;
     const { processes } = this.#ledger;
     const loops = this.#loops;
     for (const site of Object.keys(TWO_SITES)) {
@@ -173,7 +173,7 @@ export class Payers {
   }
 
   async #overspend(): Promise<void> {
-    const { random } = this.#stage;
+    const { random } = this.#context;
     const [from = '', to = ''] = shuffled(POOR, random);
     const tries = this.#ledger.processes.map((one) => {
       const account = this.#reports.get(one.site)?.accounts.find(({ name }) => name === from);
@@ -185,7 +185,7 @@ export class Payers {
   }
 
   async #repeat(): Promise<void> {
-    const { random } = this.#stage;
+    const { random } = this.#context;
     if (this.#sent.length === 0) return;
     const earlier = oneOf(random() < 0.5 ? this.#sent : this.#sent.slice(-5), random);
     const transfer = random() < 0.8 ? earlier : { ...earlier, amount: earlier.amount + 1 };
@@ -210,7 +210,7 @@ export class Payers {
       const [first, ...others] = await balances();
       return others.every((other) => other === first) ? (first ?? null) : null;
     };
-    const { time, signal } = this.#stage;
+    const { time, signal } = this.#context;
     const balance = await poll(agreed, { everyMs: 100, budgetMs: ANSWER_WAIT_MS, time, signal });
     if (balance !== null) return balance;
     const seen = `balances: ${(await balances()).map(String).join('; ')}`;
@@ -229,7 +229,7 @@ export class Payers {
     waitMs = WAIT_MS,
     purpose?: Payment['purpose'],
   ): Promise<void> {
-    const { history } = this.#stage;
+    const { history } = this.#context;
     const { site } = at;
     const call = history.invoke({ f: PAY.f, value: { site, ...transfer, purpose }, node: `ledger-${site}` });
     const { outcome, receipt } = await at.pay(transfer, waitMs);
@@ -247,7 +247,7 @@ export class Payers {
     const accounts = report.accounts.map(
       ({ name, balance, shares }) => [name, balance, Math.min(...Object.values(shares))] as const,
     );
-    this.#stage.history.add(LEDGER.balances.op({ site, status: report.status, accounts, isFinal }));
+    this.#context.history.add(LEDGER.balances.op({ site, status: report.status, accounts, isFinal }));
     return report;
   }
 

@@ -1,4 +1,4 @@
-/** The steps of the lattice's scenarios that are no faults, by their verb. */
+/** What an operator or an intruder does to the lungs in a scenario, by their verb. */
 import { z } from 'zod';
 import { namedBy } from '../../core/fault-spec.ts';
 import type { Hold } from '../../core/workload.ts';
@@ -6,18 +6,18 @@ import { endOf } from '../../core/nemesis/schedule.ts';
 import type { ActionStep, Step } from '../../core/nemesis/schedule.ts';
 import { intrude } from './probes/intruder.ts';
 import { settle } from './settle.ts';
-import type { Play } from '../steps.ts';
 import { measureTraffic } from './traffic.ts';
 import type { Member } from '../member.ts';
 import { OBSERVED } from '../observations.ts';
+import type { Context } from '../context.ts';
 
 interface Action {
   readonly fields: z.ZodRawShape;
   /** simulated nodes have none */
   readonly needsPorts?: true;
-  readonly needsLedger?: true;
+
   /** Called for all nodes of the step at once. */
-  perform(play: Play, member: Member, fields: ActionStep['fields'], hold: Hold): Promise<void>;
+  perform(context: Context, member: Member, fields: ActionStep['fields'], hold: Hold): Promise<void>;
 }
 
 const Mode = z.enum(['P2P', 'HTTP']);
@@ -26,22 +26,22 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   /** an operator forces a lung on the node, then returns to automatic */
   force: {
     fields: { mode: Mode },
-    perform: async (play, member, fields, hold) => {
+    perform: async (context, member, fields, hold) => {
       const {
         node: { name: node },
         client,
       } = member;
       const mode = Mode.parse(fields['mode']);
-      play.progress(`forcing ${mode} on ${node}`);
+      context.progress(`forcing ${mode} on ${node}`);
       await client.force(mode);
-      play.history.add(OBSERVED.force.op(mode, node));
+      context.history.add(OBSERVED.force.op(mode, node));
       try {
         await hold();
-        await settle(play);
-        await measureTraffic(play, member);
+        await settle(context);
+        await measureTraffic(context, member);
       } finally {
         await client.force(null);
-        play.history.add(OBSERVED.force.op(null, node));
+        context.history.add(OBSERVED.force.op(null, node));
       }
     },
   },
@@ -49,25 +49,12 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   intrude: {
     fields: {},
     needsPorts: true,
-    perform: (play, member) => {
-      play.progress(`an intruder at ${member.node.name}`);
-      return intrude(play, member);
+    perform: (context, member) => {
+      context.progress(`an intruder at ${member.node.name}`);
+      return intrude(context, member);
     },
   },
-  /** the ledger's process at the node's site is killed, and started again afterwards */
-  'kill-ledger': onLedger('kill'),
-  /** a second process of the node's site serves clients too */
-  'clone-ledger': onLedger('clone'),
 };
-
-function onLedger(kind: 'kill' | 'clone'): Action {
-  return {
-    fields: {},
-    needsPorts: true,
-    needsLedger: true,
-    perform: async ({ payers }, { node }, _fields, hold) => payers?.disturb(kind, node.name, hold),
-  };
-}
 
 /** Rejects a `force` that is cut short: another `force` or a restart of the node ends it. */
 export function problemOfActions(steps: readonly Step[]): string | null {

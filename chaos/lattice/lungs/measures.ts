@@ -6,19 +6,19 @@ import type { FaultSpec } from '../../core/fault-spec.ts';
 import { isCut } from '../../core/grudges.ts';
 import { BUDGETS_MS, modeAfterCut } from '../budgets.ts';
 import { lungsOf } from '../cluster/lungs.ts';
-import type { Play } from '../steps.ts';
 import { until } from '../steps.ts';
 import { longestUnseenMs } from '../store/unique-facts.ts';
 import type { Fact } from '../store/unique-facts.ts';
+import type { Context } from '../context.ts';
 
 /** Times on the history's clock. */
-export interface Observed {
+export interface FaultInForce {
   readonly id: number;
   readonly spec: FaultSpec;
   /** in force somewhere */
   readonly begunAt: number;
   /** in force everywhere */
-  readonly wholeAt: number;
+  readonly completeAt: number;
   /** a kill: all others count the node as gone; null: not asked */
   readonly noticedAt: number | null;
 }
@@ -26,19 +26,21 @@ export interface Observed {
 const NOTICE_LIMIT_MS = 30_000;
 
 /** Resolves when all others count a killed node as gone. @returns null unless the fault kills exactly one node */
-export async function untilNoticed(play: Play, spec: FaultSpec): Promise<number | null> {
+export async function untilNoticed(context: Context, spec: FaultSpec): Promise<number | null> {
   const [victim, ...more] = spec.kind === 'kill' ? (spec.nodes ?? []) : [];
   if (victim === undefined || more.length > 0) return null;
-  const others = play.members.filter(({ node }) => node.name !== victim);
-  return until(play, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
-    others.every(({ node }) => (play.observer.latest(node.name)?.p2pAlive ?? others.length) < others.length),
+  const others = context.members.filter(({ node }) => node.name !== victim);
+  return until(context, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
+    others.every(
+      ({ node }) => (context.observer.latest(node.name)?.p2pAlive ?? others.length) < others.length,
+    ),
   );
 }
 
-export function measureInForce(play: Play, observed: Observed): void {
-  const { spec, begunAt: from, noticedAt, id: round } = observed;
+export function measureInForce(context: Context, fault: FaultInForce): void {
+  const { spec, begunAt: from, noticedAt, id: round } = fault;
   if (noticedAt !== null)
-    play.measured({
+    context.measured({
       what: 'killed → noticed by all other nodes',
       from,
       ms: noticedAt - from,
@@ -49,30 +51,30 @@ export function measureInForce(play: Play, observed: Observed): void {
   if (grudges === undefined || lungsOf(spec) === 'http') return;
   const [mode, budgetMs] =
     lungsOf(spec) === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
-  const names = play.members.map(({ node }) => node.name);
+  const names = context.members.map(({ node }) => node.name);
   const isAlone = (node: string): boolean =>
     names.every((other) => other === node || isCut(grudges, node, other));
   for (const node of names.filter(isAlone)) {
-    const latest = play.observer.latest(node);
+    const latest = context.observer.latest(node);
     const at = latest?.status.sync_mode === mode ? latest.modeSince : Infinity;
-    play.measured({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
-    if (mode === 'HTTP') measureFirstOverHttp(play, observed, node);
+    context.measured({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
+    if (mode === 'HTTP') measureFirstOverHttp(context, fault, node);
   }
 }
 
 /** Measures only writes made after the cut was complete, because only HTTP can have carried them. */
 function measureFirstOverHttp(
-  play: Play,
-  { wholeAt, begunAt: from, id: round }: Observed,
+  context: Context,
+  { completeAt, begunAt: from, id: round }: FaultInForce,
   node: string,
 ): void {
-  const crossing = play.facts.facts.filter(({ invokedAt }) => invokedAt > wholeAt);
+  const crossing = context.facts.facts.filter(({ invokedAt }) => invokedAt > completeAt);
   const outgoing = crossing.filter((fact) => fact.node === node).flatMap(arrivals);
   const incoming = crossing.flatMap((fact) => fact.seenAt.get(node) ?? []);
-  const note = (what: string, times: readonly number[]): void =>
-    play.measured({ what, from, ms: Math.min(...times) - from, budgetMs: null, round });
-  note('P2P cut → first write over HTTP, outgoing', outgoing);
-  note('P2P cut → first write over HTTP, incoming', incoming);
+  const record = (what: string, times: readonly number[]): void =>
+    context.measured({ what, from, ms: Math.min(...times) - from, budgetMs: null, round });
+  record('P2P cut → first write over HTTP, outgoing', outgoing);
+  record('P2P cut → first write over HTTP, incoming', incoming);
 }
 
 function arrivals({ seenAt }: Fact): readonly number[] {
@@ -80,13 +82,13 @@ function arrivals({ seenAt }: Fact): readonly number[] {
 }
 
 export function measureLifted(
-  play: Play,
-  { spec, begunAt: from, id: round }: Observed,
+  context: Context,
+  { spec, begunAt: from, id: round }: FaultInForce,
   liftedAt: number,
 ): void {
-  const { facts, history, members } = play;
+  const { facts, history, members } = context;
   if (spec.kind === 'kill')
-    play.measured({
+    context.measured({
       what: 'restarted → accepts requests',
       from: liftedAt,
       ms: history.now() - liftedAt,
@@ -98,7 +100,7 @@ export function measureLifted(
   const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
   const names = members.map(({ node }) => node.name);
   const ms = longestUnseenMs(during, from, names, history.now());
-  play.measured({
+  context.measured({
     what: 'longest time until a new write was visible',
     from,
     ms,

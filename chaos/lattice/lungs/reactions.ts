@@ -9,40 +9,40 @@ import { ask } from './probes/probe.ts';
 import type { ProbeSteps } from './probes/probe.ts';
 import { beginProbes } from './probes/table.ts';
 import { settle } from './settle.ts';
-import type { Play } from '../steps.ts';
 import { measureTraffic } from './traffic.ts';
+import type { Context } from '../context.ts';
 
 const REFUSED_MS = 1_000;
 
 export class Reactions {
-  readonly #play: Play;
+  readonly #context: Context;
   readonly #claims: Claims;
   /** since the last recovery */
   readonly #probes: ProbeSteps[] = [];
   #hasDepartures = false;
 
-  constructor(play: Play, claims: Claims) {
-    this.#play = play;
+  constructor(context: Context, claims: Claims) {
+    this.#context = context;
     this.#claims = claims;
   }
 
   /** Call it before the injection. The fault must stay in force until `inForce` has resolved. */
   async watch(injection: Injection): Promise<Required<Pick<ProbeSteps, 'inForce' | 'healed'>>> {
-    const play = this.#play;
-    const probes = await beginProbes(play, this.#claims, injection);
+    const context = this.#context;
+    const probes = await beginProbes(context, this.#claims, injection);
     this.#probes.push(...probes);
-    for (const member of play.members)
-      if (injection.nodes.includes(member.node.name)) await writeLast(play, member, injection);
+    for (const member of context.members)
+      if (injection.nodes.includes(member.node.name)) await writeLast(context, member, injection);
     this.#hasDepartures ||= ['wipe', 'liar', 'scale'].includes(injection.spec.kind);
     return {
       inForce: async () => {
         await perform(probes, 'inForce');
         // A shorter fault is meant to end before the nodes have reacted.
         if (injection.holdMs < BUDGETS_MS.failover) return;
-        await settle(play);
-        const situation = play.reachability.at(play.history.now());
-        const onHttp = play.members.find(({ node }) => situation.modeOf(node.name) === 'HTTP');
-        if (injection.isAlone() && onHttp !== undefined) await measureTraffic(play, onHttp);
+        await settle(context);
+        const situation = context.reachability.at(context.history.now());
+        const onHttp = context.members.find(({ node }) => situation.modeOf(node.name) === 'HTTP');
+        if (injection.isAlone() && onHttp !== undefined) await measureTraffic(context, onHttp);
       },
       healed: () => perform(probes, 'healed'),
     };
@@ -50,16 +50,17 @@ export class Reactions {
 
   /** Waits for the recovery, and then measures the traffic of the node that was the last to return to P2P. */
   async around(recover: () => Promise<void>): Promise<void> {
-    const { members, observer } = this.#play;
+    const { members, observer } = this.#context;
     const probes = this.#probes.splice(0);
-    if (this.#hasDepartures) await forgetDeparted(this.#play);
+    if (this.#hasDepartures) await forgetDeparted(this.#context);
     this.#hasDepartures = false;
     const waits = [recover(), perform(probes, 'recovering')];
     await allOrFirstError(waits);
     await perform(probes, 'recovered');
-    const since = ({ node }: Play['members'][number]): number => observer.latest(node.name)?.modeSince ?? 0;
+    const since = ({ node }: Context['members'][number]): number =>
+      observer.latest(node.name)?.modeSince ?? 0;
     const last = members.toSorted((a, b) => since(a) - since(b)).at(-1);
-    if (last !== undefined) await measureTraffic(this.#play, last);
+    if (last !== undefined) await measureTraffic(this.#context, last);
   }
 }
 
@@ -67,12 +68,16 @@ export class Reactions {
  * Writes a key that nobody replaces, just before a fault that could lose it: with `w=majority` before a wipe, and
  * before the kill of a node that is cut off. Otherwise its newest records may be overwritten before anybody reads them.
  */
-async function writeLast(play: Play, member: Play['members'][number], { spec }: Injection): Promise<void> {
-  const isIsolated = play.reachability.at(play.history.now()).isIsolated(member.node.name);
+async function writeLast(
+  context: Context,
+  member: Context['members'][number],
+  { spec }: Injection,
+): Promise<void> {
+  const isIsolated = context.reachability.at(context.history.now()).isIsolated(member.node.name);
   if (spec.kind !== 'wipe' && !(spec.kind === 'kill' && isIsolated)) return;
-  const written = play.facts.writeOne(member, spec.kind === 'wipe' ? { w: 'majority' } : {});
+  const written = context.facts.writeOne(member, spec.kind === 'wipe' ? { w: 'majority' } : {});
   // A sound node that is cut off refuses `w=majority`, and its client keeps trying.
-  await (isIsolated ? Promise.race([written, play.time.wait(REFUSED_MS)]) : written);
+  await (isIsolated ? Promise.race([written, context.time.wait(REFUSED_MS)]) : written);
 }
 
 async function perform(probes: readonly ProbeSteps[], step: keyof ProbeSteps): Promise<void> {
@@ -83,8 +88,8 @@ async function perform(probes: readonly ProbeSteps[], step: keyof ProbeSteps): P
  * A wiped node has a new identity, and a guest is gone for good. Until an operator has the others forget such members,
  * `w=all` and the purge of tombstones wait for them.
  */
-async function forgetDeparted(play: Play): Promise<void> {
-  const { cluster, members } = play;
+async function forgetDeparted(context: Context): Promise<void> {
+  const { cluster, members } = context;
   if (cluster.backend === 'simulated') return;
   const statuses = await Promise.all(members.map(({ client }) => client.status().catch(() => null)));
   if (statuses.includes(null)) return;
@@ -94,7 +99,7 @@ async function forgetDeparted(play: Play): Promise<void> {
       const known = [...(statuses[i]?.peers ?? []), ...(statuses[i]?.members?.absent ?? [])];
       const departed = [...new Set(known.map(({ peer_id: id }) => id))].filter((id) => !present.has(id));
       const body = JSON.stringify({ word: 'forget', members: departed });
-      if (departed.length > 0) await ask(play, member, '/api/lattice/members', { method: 'POST', body });
+      if (departed.length > 0) await ask(context, member, '/api/lattice/members', { method: 'POST', body });
     }),
   );
 }

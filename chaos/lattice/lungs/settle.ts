@@ -4,15 +4,15 @@
  */
 import { poll } from '../../core/util/poll.ts';
 import { LARGEST } from '../keys.ts';
-import type { Play } from '../steps.ts';
 import type { Member } from '../member.ts';
+import type { Context } from '../context.ts';
 
 /** The wait outlasts the limit by this, so that a miss shows in the history. */
 const MARGIN_MS = 1_000;
 
 /** Waits until every node reports the mode that it should, and a new write of each has reached all that it can. */
-export async function settle(play: Play): Promise<void> {
-  const { members, reachability, observer, history, facts, signal, time } = play;
+export async function settle(context: Context): Promise<void> {
+  const { members, reachability, observer, history, facts, signal, time } = context;
   const wait = (limitMs: number, isDone: () => boolean): Promise<unknown> =>
     poll(async () => isDone() || null, { everyMs: 50, budgetMs: limitMs + MARGIN_MS, signal, time });
   const now = () => reachability.at(history.now());
@@ -26,7 +26,7 @@ export async function settle(play: Play): Promise<void> {
     const readers = (): readonly string[] => now().readersOf(member.node.name);
     // One lung must be enough for a value of any size.
     const isCut = readers().some((reader) => now().isCut(member.node.name, reader));
-    const label = play.recorder.label() + (isCut ? LARGEST : '');
+    const label = context.recorder.label() + (isCut ? LARGEST : '');
     const fact = readers().length === 0 ? null : await facts.writeOne(member, {}, label);
     if (fact !== null)
       await wait(reachability.recoveryLimitMs, () => readers().every((one) => fact.seenAt.has(one)));

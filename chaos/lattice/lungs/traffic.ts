@@ -10,28 +10,31 @@ import { poll } from '../../core/util/poll.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
 import type { Traffic } from '../observations.ts';
-import type { Play } from '../steps.ts';
 import { capture } from './wire.ts';
 import type { Member } from '../member.ts';
 import { OBSERVED } from '../observations.ts';
+import type { Context } from '../context.ts';
 
 const VALUE_BYTES = 32_768;
 /** When a heartbeat is late, a node may rightly send a write over the other lung. That does not happen every time. */
 const ATTEMPTS = 3;
 
 /** Records a `traffic` event, unless the node reaches nobody. */
-export async function measureTraffic(play: Play, member: Member): Promise<void> {
+export async function measureTraffic(context: Context, member: Member): Promise<void> {
   let line: Traffic | null = null;
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    const next = await play.captures.run(() => measureOnce(play, member));
+    const next = await context.captures.run(() => measureOnce(context, member));
     if (next?.captured || !line?.captured) line = next;
     if (line === null || isOnNamedLung(line) || (line.captured?.readable.length ?? 0) > 0) break;
   }
-  if (line !== null) play.history.add(OBSERVED.traffic.op(line, member.node.name));
+  if (line !== null) context.history.add(OBSERVED.traffic.op(line, member.node.name));
 }
 
-async function measureOnce(play: Play, { node: { name: node }, client }: Member): Promise<Traffic | null> {
-  const { members, reachability, history, signal, time } = play;
+async function measureOnce(
+  context: Context,
+  { node: { name: node }, client }: Member,
+): Promise<Traffic | null> {
+  const { members, reachability, history, signal, time } = context;
   const situation = reachability.at(history.now());
   const readers = members.filter((one) => situation.readersOf(node).includes(one.node.name));
   const peer = readers.find((one) => situation.isReachable(node, one.node.name, 'http'))?.node.name;
@@ -45,10 +48,10 @@ async function measureOnce(play: Play, { node: { name: node }, client }: Member)
     .digest('base64url');
   // The node may end at any time, and its capture with it.
   const failed = (error: unknown): null => {
-    play.progress(`no capture of ${node}: ${errorMessage(error)}`);
+    context.progress(`no capture of ${node}: ${errorMessage(error)}`);
     return null;
   };
-  const end = await capture(play.cluster, node, peer).catch(failed);
+  const end = await capture(context.cluster, node, peer).catch(failed);
   const store = client.store();
   const written = await store.put(key, value).catch(() => null);
   const haveIt = async (): Promise<true | null> => {

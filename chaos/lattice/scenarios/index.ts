@@ -4,7 +4,7 @@ import { NODES_MAX } from '../../core/fault-spec.ts';
 import { BadFileError } from '../../core/util/files.ts';
 import { busyMachine } from './busy-machine.ts';
 import { readScenarioFile, scenarioOf } from '../../core/scenario/file.ts';
-import { DIALECT } from '../schema.ts';
+import { LATTICE_SCHEMA } from '../schema.ts';
 import { ledgerRandom } from './ledger-random.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';
@@ -49,7 +49,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
 
 /** A user's scenario needs a name of its own, so that its evidence cannot pass for ours. @throws BadFileError */
 export function readOwnScenario(file: string, nodes: number | null = NODES_MAX, source?: string): Scenario {
-  const scenario = scenarioOf(readScenarioFile(file, DIALECT, nodes, source));
+  const scenario = scenarioOf(readScenarioFile(file, LATTICE_SCHEMA, nodes, source));
   if (SCENARIOS.get(scenario.name)?.source === scenario.source || !SCENARIOS.has(scenario.name))
     return scenario;
   throw new BadFileError(`${file}: the lab has another scenario ${scenario.name}; give yours a new name`);
@@ -57,5 +57,5 @@ export function readOwnScenario(file: string, nodes: number | null = NODES_MAX, 
 
 function shipped(name: string): Scenario {
   const file = fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url));
-  return scenarioOf(readScenarioFile(file, DIALECT, NODES_MAX));
+  return scenarioOf(readScenarioFile(file, LATTICE_SCHEMA, NODES_MAX));
 }

@@ -1,6 +1,6 @@
 import type { FaultSpec } from '../../core/fault-spec.ts';
 import { endOf, roundsOf, Schedule } from '../../core/nemesis/schedule.ts';
-import { DIALECT } from '../schema.ts';
+import { LATTICE_SCHEMA } from '../schema.ts';
 import { SCENARIOS } from './index.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { ScenarioUnsupportedError } from '../../core/lab.ts';
@@ -21,7 +21,7 @@ function scheduleOf(
   const scenario = name === 'rolling-upgrade' ? rollingUpgrade('old:1') : SCENARIOS.get(name);
   const { supports = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
   const schedule = scenario?.schedule({
-    layout: DIALECT.layout(nodes.length),
+    layout: LATTICE_SCHEMA.layout(nodes.length),
     seed,
     rounds,
     durationMs,

@@ -4,21 +4,21 @@
  * the machine is slow.
  */
 import { allOrFirstError } from '../../core/util/settle.ts';
-import type { Workloads } from '../settings.ts';
+import type { Pace } from '../settings.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
 import type { UniqueFacts } from './unique-facts.ts';
 import { Loops } from '../loops.ts';
-import type { WorkloadModules } from '../loops.ts';
+import type { ClientModules } from '../loops.ts';
 
 /** At the default pace, each of these keys is used ten seconds after it was written. */
 const AGED_KEYS = 12;
 const WARM_UP = { tries: 50, budgetMs: 20_000, pauseMs: 50 };
 
-export class Clients {
-  readonly #modules: WorkloadModules;
+export class StoreClients {
+  readonly #modules: ClientModules;
   readonly #facts: UniqueFacts;
-  readonly #options: Workloads;
+  readonly #options: Pace;
   readonly #loops: Loops;
   readonly #stopping = new AbortController();
   /** by script */
@@ -26,7 +26,7 @@ export class Clients {
   readonly #aged: string[] = [];
   #runs = 0;
 
-  constructor(modules: WorkloadModules, facts: UniqueFacts, options: Workloads) {
+  constructor(modules: ClientModules, facts: UniqueFacts, options: Pace) {
     this.#modules = modules;
     this.#facts = facts;
     this.#options = options;

@@ -13,7 +13,7 @@ import { poll } from '../../core/util/poll.ts';
 import { EXPIRY_PREFIX, labelOf } from '../keys.ts';
 import type { Member } from '../member.ts';
 import { foundOf } from './recorder.ts';
-import type { WorkloadModules } from '../loops.ts';
+import type { ClientModules } from '../loops.ts';
 import { OBSERVED } from '../observations.ts';
 import type { FinalEntry } from '../observations.ts';
 
@@ -26,7 +26,7 @@ const SOON_MS = 60_000;
 const TRIES = 5;
 
 /** Waits until the values with a short time-to-live are gone on one node. If they stay, the model reports them. */
-export async function untilExpired({ members: [member], time, signal }: WorkloadModules): Promise<void> {
+export async function untilExpired({ members: [member], time, signal }: ClientModules): Promise<void> {
   const store = member?.client.store({ pageSize: PAGE });
   const areGone = async (): Promise<true | null> => {
     for await (const { expires_at: expiresAt = Infinity, timestamp } of store?.list({
@@ -39,7 +39,7 @@ export async function untilExpired({ members: [member], time, signal }: Workload
 }
 
 /** @returns false if the node does not answer */
-export async function readFinal({ history }: WorkloadModules, { node, client }: Member): Promise<boolean> {
+export async function readFinal({ history }: ClientModules, { node, client }: Member): Promise<boolean> {
   const state = await stateOf(client).catch(unanswered);
   if (state === null) return false;
   const { records, listed, ...final } = state;

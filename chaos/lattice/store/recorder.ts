@@ -1,6 +1,6 @@
 /** Performs operations with the public client, and records each one when it starts and when its outcome is known. */
 import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
-import type { PutOptions, Range } from '../../../client/index.ts';
+import type { PutOptions } from '../../../client/index.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { FoundEntry, Store } from '../cluster/client.ts';
 import type { History } from '../../core/history/history.ts';
@@ -37,7 +37,7 @@ export type NotDone = 'fail' | 'info';
 const ACKS_MS = 3_000;
 
 /** One of a node's clients. It makes one call at a time. */
-interface Client {
+export interface Client {
   readonly store: Store;
   /** the tries of this call that had no answer (status 0), or a 5xx */
   readonly failures: { readonly at: number; readonly status: number }[];
@@ -60,103 +60,81 @@ export class Recorder {
 
   async put(member: Member, key: string, options: WriteOptions = {}, label = this.label()) {
     const invokedAt = this.#history.now();
-    const written = await this.#call(
+    let version = '';
+    const done = await this.call(
       member,
       STORE.write,
       { key, value: label, ...recorded(options) },
       async ({ store }) => {
-        const { acks, version } = await store.put(key, valueOf(label), sent(options));
-        return [{ acks }, { version }];
+        const written = await store.put(key, valueOf(label), sent(options));
+        ({ version } = written);
+        return { acks: written.acks };
       },
     );
-    if (typeof written === 'string') return written;
-    return { label, ...written, invokedAt, endedAt: this.#history.now() } satisfies Written;
+    if (typeof done === 'string') return done;
+    return { label, version, invokedAt, endedAt: this.#history.now() } satisfies Written;
   }
 
-  delete(member: Member, key: string, options: WriteOptions = {}): Promise<true | NotDone> {
-    return this.#call(
+  delete(member: Member, key: string, options: WriteOptions = {}) {
+    return this.call(
       member,
       STORE.write,
       { key, value: null, ...recorded(options) },
       async ({ store, failures }) => {
         const written = await store.delete(key, sent(options));
-        if (written !== null) return [{ acks: written.acks }, true];
+        if (written !== null) return { acks: written.acks };
         // An earlier try may have deleted it.
         throw new (failures.length > 0 ? UnknownOutcomeError : LatticeError)('The key has no value.', 404);
       },
     );
   }
 
-  batch(
-    member: Member,
-    keys: readonly string[],
-    { deleted = [], ...options }: BatchOptions = {},
-  ): Promise<true | NotDone> {
+  batch(member: Member, keys: readonly string[], { deleted = [], ...options }: BatchOptions = {}) {
     const entries = [
       ...keys.map((key) => [key, this.label()] as const),
       ...deleted.map((key) => [key, null] as const),
     ];
-    return this.#call(member, STORE.batch, { entries, ...options }, async ({ store }) => {
+    return this.call(member, STORE.batch, { entries, ...options }, async ({ store }) => {
       const { acks } = await store.batch(
         entries.map(([key, label]) =>
           label === null ? { key, delete: true } : { key, value: valueOf(label) },
         ),
         sent(options),
       );
-      return [{ acks }, true];
+      return { acks };
     });
   }
 
   /** @param keys all that were written under the prefix */
-  deletePrefix(member: Member, prefix: string, keys: readonly string[]): Promise<true | NotDone> {
+  deletePrefix(member: Member, prefix: string, keys: readonly string[]) {
     const entries = keys.map((key) => [key, null] as const);
-    return this.#call(member, STORE.batch, { entries, prefix }, async ({ store }) => {
+    return this.call(member, STORE.batch, { entries, prefix }, async ({ store }) => {
       await store.deletePrefix(prefix);
-      return [{}, true];
+      return {};
     });
   }
 
-  get(member: Member, key: string): Promise<Found | NotDone> {
-    return this.#call(member, STORE.read, { key }, async ({ store }) => {
-      const found = foundOf(await store.get(key));
-      return [{ found }, found];
-    });
+  get(member: Member, key: string) {
+    return this.call(member, STORE.read, { key }, async ({ store }) => ({
+      found: foundOf(await store.get(key)),
+    }));
   }
 
-  /** @param keys all that were written in the range, in the order in which it lists them */
-  list(member: Member, range: Range, keys: readonly string[]): Promise<true | NotDone> {
-    return this.#call(member, STORE.list, { keys }, async ({ store }) => {
-      const listed: [string, Found][] = [];
-      // One entry too many shows the fault, and a listing that never ends must not hang the lab.
-      for await (const entry of store.list(range))
-        if (listed.push([entry.key, foundOf(entry)]) > keys.length) break;
-      return [{ listed }, true];
-    });
-  }
-
-  prove(member: Member, key: string): Promise<true | NotDone> {
-    return this.#call(member, STORE.prove, { key }, async () => {
-      const { entry, proof } = await member.client.prove(key);
-      const { peer_id: signer } = await member.client.status();
-      return [{ found: foundOf(entry), proof, signer }, true];
-    });
-  }
-
-  /** @param act returns what the history gets, and what the caller gets */
-  async #call<Input, Output, T>(
+  /** Records one call of any type. @param act makes it, and returns its output */
+  async call<Input, Output extends object>(
     member: Member,
     { f }: CallType<Input, Output, unknown>,
     value: NoInfer<Input>,
-    act: (client: Client) => Promise<readonly [NoInfer<Output>, T]>,
-  ): Promise<T | NotDone> {
+    act: (client: Client) => Promise<NoInfer<Output>>,
+  ): Promise<Output | NotDone> {
     const idle = this.#idle.get(member) ?? [];
     this.#idle.set(member, idle);
     const client = idle.pop() ?? this.#connect(member);
     const call = this.#history.invoke({ f, value, node: member.node.name });
     try {
-      const [ok, result] = await act(client);
+      const ok = await act(client);
       call.complete('ok', { ...ok, ...triesOf(client) });
-      return result;
+      return ok;
     } catch (error) {
       if (!(error instanceof LatticeError || error instanceof NodeUnreachableError)) throw error;
       const { status, problem } = error instanceof LatticeError ? error : { status: 0, problem: {} };

@@ -4,9 +4,14 @@
  */
 import { EXPIRY_PREFIX, LARGE } from '../keys.ts';
 import { sendBadInput } from './bad-input.ts';
+import type { Range } from '../../../client/index.ts';
+import type { Member } from '../member.ts';
+import { foundOf } from './recorder.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';
 import { watchWhile } from './watch.ts';
+import { STORE } from './calls.ts';
+import type { Found } from './calls.ts';
 
 const SHORT_TTL_MS = 1_000;
 const LONG_TTL_MS = 30 * 86_400_000;
@@ -60,10 +65,10 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
   async 'batch/'(run) {
     const { here, prefix } = run;
     const keys = ['a', 'b', 'c'].map((name) => run.key(name));
-    const [first] = await run.together([run.batch(here, keys), run.list(here, { prefix }, keys)]);
+    const [first] = await run.together<unknown>([run.batch(here, keys), list(run, here, { prefix }, keys)]);
     await run.batch(here, [run.key('d')], { deleted: [run.key('e')] });
     await run.pause();
-    await run.list(here, { prefix, end: run.key('d') }, keys);
+    await list(run, here, { prefix, end: run.key('d') }, keys);
     await run.get(here, run.key('d'));
     if (first === 'fail') throw new Abandoned();
   },
@@ -88,7 +93,7 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     const claims = await run.together(run.nodes.map((node) => run.tryPut(node, run.key(), { over: null })));
     await run.pause();
     await run.together(run.nodes.map((node) => run.tryPut(node, run.key('old'), { over })));
-    await run.prove(run.here, run.key());
+    await prove(run, run.here, run.key());
     if (claims.filter((claim) => claim !== 'fail').length < 2) throw new Abandoned();
   },
 
@@ -108,11 +113,11 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     const { here, there, prefix } = run;
     const keys = ['a', 'b', 'b/1', 'b/2', 'c d', '\uFFFD', '😀'].map((name) => run.key(name));
     if ((await run.batch(here, keys)) === 'fail') throw new Abandoned();
-    await run.list(here, { prefix }, keys);
+    await list(run, here, { prefix }, keys);
     await run.pause();
-    await run.list(there, { start: run.key('b'), end: run.key('😀') }, keys.slice(1, -1));
+    await list(run, there, { start: run.key('b'), end: run.key('😀') }, keys.slice(1, -1));
     await run.deletePrefix(here, run.key('b/'), keys.slice(2, 4));
-    await run.list(here, { prefix, reverse: true }, keys.toReversed());
+    await list(run, here, { prefix, reverse: true }, keys.toReversed());
   },
 
   /** On all nodes, so that some are on the small side of any partition. */
@@ -126,19 +131,19 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     const key = await run.agedKey();
     await run.together<unknown>([run.tryPut(run.here, key), run.delete(run.there, key)]);
     await run.pause();
-    await run.prove(run.here, key);
+    await prove(run, run.here, key);
   },
 
   /** Presence, absence, and a deleted key. */
   async 'proof/'(run) {
     const { here, there } = run;
-    await run.prove(here, run.key());
+    await prove(run, here, run.key());
     await run.put(here, run.key());
-    await run.prove(here, run.key());
+    await prove(run, here, run.key());
     await run.pause();
-    await run.prove(there, run.key());
+    await prove(run, there, run.key());
     await run.delete(here, run.key());
-    await run.prove(here, run.key());
+    await prove(run, here, run.key());
   },
 
   /** One key is in the snapshot, one comes from another node, and one changes twice. */
@@ -164,3 +169,22 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     await run.get(here, run.key());
   },
 };
+
+/** @param keys all that were written in the range, in the order in which it lists them */
+function list(run: Session, member: Member, range: Range, keys: readonly string[]) {
+  return run.call(member, STORE.list, { keys }, async ({ store }) => {
+    const listed: [string, Found][] = [];
+    // One entry too many shows the fault, and a listing that never ends must not hang the lab.
+    for await (const entry of store.list(range))
+      if (listed.push([entry.key, foundOf(entry)]) > keys.length) break;
+    return { listed };
+  });
+}
+
+function prove(run: Session, member: Member, key: string) {
+  return run.call(member, STORE.prove, { key }, async () => {
+    const { entry, proof } = await member.client.prove(key);
+    const { peer_id: signer } = await member.client.status();
+    return { found: foundOf(entry), proof, signer };
+  });
+}

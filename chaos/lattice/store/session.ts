@@ -3,11 +3,11 @@
  * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
  */
 import { allOrFirstError } from '../../core/util/settle.ts';
-import type { Range } from '../../../client/index.ts';
+import type { CallType } from '../../core/history/call.ts';
 import { shuffled } from '../../core/util/seeded.ts';
 import type { Member } from '../member.ts';
-import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
-import type { WorkloadModules } from '../loops.ts';
+import type { BatchOptions, Client, NotDone, WriteOptions, Written } from './recorder.ts';
+import type { ClientModules } from '../loops.ts';
 
 /** Ends a run early. The checkers judge what it has done so far. */
 export class Abandoned extends Error {}
@@ -28,7 +28,7 @@ const NODES_MAX = 5;
 const LOOK_MS = 50;
 
 export class Session {
-  readonly modules: WorkloadModules;
+  readonly modules: ClientModules;
   readonly prefix: string;
   readonly signal: AbortSignal;
   /** running nodes in a random order */
@@ -39,7 +39,7 @@ export class Session {
   readonly #options: SessionOptions;
 
   /** @throws Abandoned if no node runs */
-  constructor(modules: WorkloadModules, options: SessionOptions) {
+  constructor(modules: ClientModules, options: SessionOptions) {
     this.modules = modules;
     this.#options = options;
     this.prefix = options.prefix;
@@ -74,15 +74,15 @@ export class Session {
     return this.#write(member, () => this.modules.recorder.put(member, key, options, label));
   }
 
-  delete(member: Member, key: string, options?: WriteOptions): Promise<true | 'fail'> {
+  delete(member: Member, key: string, options?: WriteOptions) {
     return this.#write(member, () => this.modules.recorder.delete(member, key, options));
   }
 
-  batch(member: Member, keys: readonly string[], options?: BatchOptions): Promise<true | 'fail'> {
+  batch(member: Member, keys: readonly string[], options?: BatchOptions) {
     return this.#write(member, () => this.modules.recorder.batch(member, keys, options));
   }
 
-  deletePrefix(member: Member, prefix: string, keys: readonly string[]): Promise<true | 'fail'> {
+  deletePrefix(member: Member, prefix: string, keys: readonly string[]) {
     return this.#write(member, () => this.modules.recorder.deletePrefix(member, prefix, keys));
   }
 
@@ -90,12 +90,14 @@ export class Session {
     return this.#read(member, () => this.modules.recorder.get(member, key));
   }
 
-  list(member: Member, range: Range, keys: readonly string[]) {
-    return this.#read(member, () => this.modules.recorder.list(member, range, keys));
-  }
-
-  prove(member: Member, key: string) {
-    return this.#read(member, () => this.modules.recorder.prove(member, key));
+  /** Any other call. The run ends unless it succeeds. */
+  call<Input, Output extends object>(
+    member: Member,
+    type: CallType<Input, Output, unknown>,
+    input: NoInfer<Input>,
+    act: (client: Client) => Promise<NoInfer<Output>>,
+  ): Promise<Output> {
+    return this.#read(member, () => this.modules.recorder.call(member, type, input, act));
   }
 
   /** @param ms default: up to a second, so that faults come between the steps of a run */

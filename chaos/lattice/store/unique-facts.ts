@@ -11,7 +11,7 @@ import { oneOf } from '../../core/util/seeded.ts';
 import { Loops } from '../loops.ts';
 import type { Member } from '../member.ts';
 import type { WriteOptions } from './recorder.ts';
-import type { WorkloadModules } from '../loops.ts';
+import type { ClientModules } from '../loops.ts';
 import { FAULT } from '../../core/history/events.ts';
 import { OBSERVED } from '../observations.ts';
 
@@ -45,7 +45,7 @@ const OVERDUE_PAUSES = 3;
 const LISTED_MIN = 12;
 
 export class UniqueFacts {
-  readonly #modules: WorkloadModules;
+  readonly #modules: ClientModules;
   readonly #options: UniqueFactsOptions;
   readonly #factsByWriter = new Map<string, GrowingFact[]>();
   readonly #loops: Loops;
@@ -55,7 +55,7 @@ export class UniqueFacts {
   #isWatching = false;
   #watchers: readonly Promise<void>[] = [];
 
-  constructor(modules: WorkloadModules, options: UniqueFactsOptions) {
+  constructor(modules: ClientModules, options: UniqueFactsOptions) {
     this.#modules = modules;
     this.#options = options;
     this.#loops = new Loops(modules.time);

@@ -4,20 +4,20 @@
  */
 import { randomBytes } from 'node:crypto';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import type { Play } from '../../steps.ts';
 import { clusterKeyOf, dial } from '../wire.ts';
 import type { Member } from '../../member.ts';
 import { GREETING, greetingOf, noiseMessage1, lungKeysOf, NONCE_BYTES } from './handshakes.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
+import type { Context } from '../../context.ts';
 
 const REJECTED = ['401', '403'];
 const ZEROS = Buffer.alloc(32);
 
-export async function intrude(play: Play, victim: Member): Promise<void> {
-  const { cluster, members } = play;
+export async function intrude(context: Context, victim: Member): Promise<void> {
+  const { cluster, members } = context;
   const from = members.find(({ node }) => node !== victim.node && node.state === 'running')?.node.name;
   if (cluster.backend === 'simulated' || from === undefined) return;
-  const record = recorder(play, victim, 'members-only');
+  const record = recorder(context, victim, 'members-only');
   const right = lungKeysOf(await clusterKeyOf(cluster, from));
   const wrongKeys = [
     ['with a random key', lungKeysOf(randomBytes(32))],
@@ -28,7 +28,7 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
   // The first byte is the kind of an encrypted request (protocol.md, "HTTP between members").
   const post = async (kind: number, rest: Buffer): Promise<string | null> => {
     const init = { method: 'POST', headers: {}, body: Buffer.concat([Uint8Array.of(kind), rest]) };
-    return (await ask(play, victim, '/api/lattice/sync', init)).status;
+    return (await ask(context, victim, '/api/lattice/sync', init)).status;
   };
   for (const [how, kind, rest] of [
     ...wrongKeys.map(([key, { http }]) => [key, 1, noiseMessage1(http)] as const),
@@ -81,13 +81,13 @@ export async function intrude(play: Play, victim: Member): Promise<void> {
       ],
       ['/api/lattice/sync/switch?mode=auto', { method: 'POST' }],
     ] as const) {
-      const { status } = await ask(play, victim, target, { ...init, headers });
+      const { status } = await ask(context, victim, target, { ...init, headers });
       record({
         what: `${init.method} ${target} without the API token`,
         wanted: REJECTED,
         found: status,
       });
     }
-  const { status } = await ask(play, victim, path, putOf(1));
+  const { status } = await ask(context, victim, path, putOf(1));
   record({ what: 'a write with the API token', wanted: ['200', '201'], found: status, isControl: true });
 }

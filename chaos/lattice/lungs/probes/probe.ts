@@ -1,12 +1,12 @@
 /** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
 import { jsonOrText } from '../../../core/util/json.ts';
 import type { Probe } from '../../observations.ts';
-import type { Play } from '../../steps.ts';
 import type { Member } from '../../member.ts';
 import { OBSERVED } from '../../observations.ts';
+import type { Context } from '../../context.ts';
 
 /** What goes on around a fault, on one node. The function itself runs before the injection. */
-export type FaultProbe = (play: Play, member: Member) => Promise<ProbeSteps>;
+export type FaultProbe = (context: Context, member: Member) => Promise<ProbeSteps>;
 
 export interface ProbeSteps {
   inForce?(): Promise<void>;
@@ -25,14 +25,14 @@ export interface Answer {
 const ANSWER_LIMIT_MS = 10_000;
 
 /** @returns a function that records the probes of one checker on this node */
-export function recorder({ history }: Play, { node }: Member, check: Probe['check']) {
+export function recorder({ history }: Context, { node }: Member, check: Probe['check']) {
   return (probe: Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>): void =>
     void history.add(OBSERVED.probe.op({ check, ...probe }, node.name));
 }
 
 /** Sends one request, with the API token unless `init` has headers of its own. */
 export async function ask(
-  { cluster }: Play,
+  { cluster }: Context,
   { node }: Member,
   path: string,
   init: RequestInit = {},

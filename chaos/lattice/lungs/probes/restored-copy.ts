@@ -7,22 +7,22 @@
 import { EntryResponse } from '../../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
 import { poll } from '../../../core/util/poll.ts';
-import type { Play } from '../../steps.ts';
 import type { Member } from '../../member.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
+import type { Context } from '../../context.ts';
 
 const SIBLINGS = '0, 80';
 
-export const aroundBackup: FaultProbe = async (play, member) => {
-  await write(play, member, 100, '?w=majority');
-  return { recovered: async () => void (await write(play, member, 0, '?w=majority')) };
+export const aroundBackup: FaultProbe = async (context, member) => {
+  await write(context, member, 100, '?w=majority');
+  return { recovered: async () => void (await write(context, member, 0, '?w=majority')) };
 };
 
-export const afterRestore: FaultProbe = async (play, member) => {
+export const afterRestore: FaultProbe = async (context, member) => {
   const what = `the values of the key that ${member.node.name} wrote`;
   const valuesOn = async (reader: Member): Promise<string | null> => {
-    const { status, body } = await ask(play, reader, pathOf(member));
+    const { status, body } = await ask(context, reader, pathOf(member));
     const entry = EntryResponse.safeParse(body).data;
     if (entry === undefined) return status;
     return [entry, ...entry.siblings]
@@ -34,30 +34,35 @@ export const afterRestore: FaultProbe = async (play, member) => {
   return {
     healed: async () => {
       // A node that has caught up rightly replaces the 0.
-      if (!play.reachability.at(play.history.now()).isIsolated(member.node.name)) return;
+      if (!context.reachability.at(context.history.now()).isIsolated(member.node.name)) return;
       const found = await valuesOn(member);
-      recorder(play, member, 'restored-copy')({ what, wanted: ['100'], found, isControl: true });
-      isConcurrent = found === '100' && (await write(play, member, 90)) && (await write(play, member, 80));
+      recorder(context, member, 'restored-copy')({ what, wanted: ['100'], found, isControl: true });
+      isConcurrent =
+        found === '100' && (await write(context, member, 90)) && (await write(context, member, 80));
     },
     recovered: async () => {
-      for (const reader of isConcurrent ? play.members : []) {
+      for (const reader of isConcurrent ? context.members : []) {
         const isThere = async (): Promise<true | null> => (await valuesOn(reader)) === SIBLINGS || null;
         await poll(isThere, {
           everyMs: 100,
-          budgetMs: play.reachability.arrivalLimitMs,
-          signal: play.signal,
+          budgetMs: context.reachability.arrivalLimitMs,
+          signal: context.signal,
         });
-        recorder(play, reader, 'restored-copy')({ what, wanted: [SIBLINGS], found: await valuesOn(reader) });
+        recorder(
+          context,
+          reader,
+          'restored-copy',
+        )({ what, wanted: [SIBLINGS], found: await valuesOn(reader) });
       }
     },
   };
 };
 
 /** @returns whether it was acknowledged. If not, the verdict stays open. */
-async function write(play: Play, member: Member, value: number, query = ''): Promise<boolean> {
-  const { status: found } = await ask(play, member, pathOf(member) + query, putOf(value));
+async function write(context: Context, member: Member, value: number, query = ''): Promise<boolean> {
+  const { status: found } = await ask(context, member, pathOf(member) + query, putOf(value));
   const wanted = ['200', '201'];
-  recorder(play, member, 'restored-copy')({ what: `PUT ${value}`, wanted, found, isControl: true });
+  recorder(context, member, 'restored-copy')({ what: `PUT ${value}`, wanted, found, isControl: true });
   return wanted.includes(found ?? '');
 }
 

@@ -1,13 +1,13 @@
 /** Which probes go with which fault. They run on real nodes, in scenarios that claim their checker. */
 import type { Claims } from '../../../core/history/properties.ts';
 import type { Injection } from '../../../core/workload.ts';
-import type { Play } from '../../steps.ts';
 import { forgery } from './forgery.ts';
 import { fullDisk } from './full-disk.ts';
 import { newcomer } from './newcomer.ts';
 import { p2pStart } from './p2p-start.ts';
 import type { FaultProbe, ProbeSteps } from './probe.ts';
 import { afterRestore, aroundBackup } from './restored-copy.ts';
+import type { Context } from '../../context.ts';
 
 const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = {
   'p2p-port-taken': ['starts-without-p2p', p2pStart],
@@ -20,7 +20,7 @@ const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = 
 
 /** Begins the probes on the nodes that the fault affects, or on all if it affects none. */
 export async function beginProbes(
-  play: Play,
+  context: Context,
   claims: Claims,
   { spec, nodes }: Injection,
 ): Promise<readonly ProbeSteps[]> {
@@ -29,9 +29,9 @@ export async function beginProbes(
     check === undefined ||
     probe === undefined ||
     !(check in claims) ||
-    play.cluster.backend === 'simulated'
+    context.cluster.backend === 'simulated'
   )
     return [];
-  const members = play.members.filter(({ node }) => nodes.length === 0 || nodes.includes(node.name));
-  return Promise.all(members.map((member) => probe(play, member)));
+  const members = context.members.filter(({ node }) => nodes.length === 0 || nodes.includes(node.name));
+  return Promise.all(members.map((member) => probe(context, member)));
 }

@@ -1,0 +1,64 @@
+/**
+ * The workload `store`: clients use the whole API of every node, and a model judges the answers. The clients never
+ * pause, so the states of the nodes are compared only at the end.
+ */
+import type { Workload } from '../../core/workload.ts';
+import { closeContext, contextOf } from '../context.ts';
+import { FACT_PREFIX } from '../keys.ts';
+import { BUDGETS_MS } from '../budgets.ts';
+import { OBSERVED } from '../observations.ts';
+import { Claim, Settings } from '../settings.ts';
+import { reachSteadyState, readFinals, readLast } from '../steps.ts';
+import { STORE } from './calls.ts';
+import { availability } from './checkers/availability.ts';
+import { convergence } from './checkers/convergence.ts';
+import { honestRoot } from './checkers/honest-root.ts';
+import { noFailedWrites } from './checkers/no-failed-writes.ts';
+import { proofs } from './checkers/proofs.ts';
+import { StoreClients } from './clients.ts';
+import { MODEL_CHECKERS } from './model/checkers.ts';
+
+export const storeWorkload: Workload = {
+  name: 'store',
+  claims: { [noFailedWrites.name]: Claim },
+  checkers: (claims) => [
+    ...MODEL_CHECKERS,
+    convergence,
+    honestRoot,
+    proofs,
+    availability,
+    ...(noFailedWrites.name in claims ? [noFailedWrites] : []),
+  ],
+  lanes: [
+    {
+      name: 'Merkle root',
+      says: 'Nodes whose roots have the same colour have the same state.',
+      legend: {},
+      stateOf: (op) => (OBSERVED.root.is(op) ? op.value : OBSERVED.unreachable.is(op) ? '' : null),
+    },
+  ],
+  visibility: {
+    budgetMs: BUDGETS_MS.gossip,
+    keyWrittenBy: (call) =>
+      STORE.write.is(call) && call.input.key.startsWith(FACT_PREFIX) ? call.input.key : null,
+    keySeenIn: (op) => (OBSERVED.seen.is(op) ? op.value : null),
+  },
+  open(lab, schedule) {
+    const context = contextOf(lab, schedule);
+    const clients = new StoreClients(context, context.facts, Settings.parse(schedule.settings).clients);
+    return {
+      async start() {
+        await reachSteadyState(context);
+        await clients.start();
+      },
+      async status(name) {
+        const member = context.members.find(({ node }) => node.name === name);
+        return (await member?.client.status().catch(() => null)) ?? null;
+      },
+      stop: () => clients.stop(),
+      readFinal: (isWhole) => (isWhole ? readFinals(context) : readLast(context)),
+      // It is the first workload, and so the last to be closed.
+      close: () => closeContext(context),
+    };
+  },
+};
