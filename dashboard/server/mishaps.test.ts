@@ -158,7 +158,14 @@ function standIns() {
     };
     return { inject, evidence, lift, heal: () => lift().then(evidence) };
   };
-  const cluster = { backend: 'processes', nodes, supports: () => null, fault } as unknown as RealCluster;
+  const describe = (spec: FaultSpec) => ({ spec, nodes: [] });
+  const cluster = {
+    backend: 'processes',
+    nodes,
+    supports: () => null,
+    fault,
+    describe,
+  } as unknown as RealCluster;
   const history = new History(null);
   const phases: string[] = [];
   history.listen((op) => FAULT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
