@@ -50,6 +50,7 @@ export interface UpOptions {
 
 const START_LIMIT_MS = 60_000;
 const SUPERVISE_EVERY_MS = 250;
+const BUILD_PROJECT = 'aethel-target';
 
 export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode> implements Cluster {
   readonly backend = 'containers';
@@ -135,7 +136,8 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       const env = { ...options.env, ...override.env, COMPOSE_PROJECT_NAME: this.project };
       const args = ['-p', this.project, ...files.flatMap((file) => ['-f', file])];
       const flags = ['--no-build', ...Object.entries(scale).flatMap((one) => ['--scale', one.join('=')])];
-      if (builds) await compose([...args, 'build'], { env, ...(signal && { signal }) });
+      // Compose labels an image with the name of its project. With the run's name, each run would leave a new image.
+      if (builds) await compose([...args.with(1, BUILD_PROJECT), 'build'], { env, ...(signal && { signal }) });
       // Not abortable: the engine would go on creating containers after an interrupt, and the clean-up would miss them.
       await compose([...args, 'up', '--no-start', '--quiet-pull', ...flags], { env });
       await this.#find({ hasUnlisted: true });

@@ -86,7 +86,7 @@ class Running {
   readonly #directory: string;
   readonly #history: History;
   readonly #judgement: Judgement;
-  readonly #secrets = new Secrets();
+  readonly #secrets: Secrets;
   readonly #proofs: Proof[] = [];
   readonly #troubles: Trouble[] = [];
   #opened: Opened | null = null;
@@ -97,7 +97,9 @@ class Running {
     const { target, scenario } = options;
     this.#options = { ...options, progress: (line) => options.progress(this.#secrets.redact(line)) };
     this.#name = target.name === undefined ? scenario.name : `${target.name}/${scenario.name}`;
-    this.#nodes = target.layout(options.nodes).nodes;
+    const { nodes, services, ports } = target.layout(options.nodes);
+    this.#nodes = nodes;
+    this.#secrets = new Secrets([this.#name, ...nodes, ...services.keys(), ...ports]);
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
     this.#history = new History(path.join(this.#directory, FILES.history));
     this.#judgement = new Judgement(checkersOf(target, scenario), this.#nodes);

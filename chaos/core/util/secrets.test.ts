@@ -25,3 +25,14 @@ it('keeps the values of the lab, and the differences between other values', () =
   const shown = ['v1234', '1234', '5678', '1234'].map((value) => secrets.aliasOf(value));
   expect(shown).toEqual(['v1234', '[redacted] 1', '[redacted] 2', '[redacted] 1']);
 });
+
+it.each([
+  ['postgres', 'SIGKILL to postgres-1: postgresql ends', 'SIGKILL to postgres-1: postgresql ends'],
+  ['postgres', 'pg://shop:postgres@postgres-1', 'pg://shop:[redacted]@postgres-1'],
+  ['gres', 'postgres-1 ended', 'postgres-1 ended'],
+  ['postgres123', 'postgres-1 refused postgres123', 'postgres-1 refused [redacted]'],
+])('never hides the name of a node, though the password is %s: %s', (password, text, shown) => {
+  const secrets = new Secrets(['postgres-1']);
+  secrets.learn({ password });
+  expect(secrets.redact(text)).toBe(shown);
+});

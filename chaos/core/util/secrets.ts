@@ -31,6 +31,16 @@ export class Secrets {
   /** what stands in the history for each value with a secret */
   readonly #aliases = new Map<string, string>();
 
+  readonly #names: readonly string[];
+
+  /**
+   * @param names what the files of a run show in any case, such as the names of nodes. Hiding one of them elsewhere
+   * would show that it is a secret, so a name is hidden only at the place of a secret, or within a longer one
+   */
+  constructor(names: readonly string[] = []) {
+    this.#names = names;
+  }
+
   /** Finds the secrets in settings of any shape. @param fill fills the placeholders in their texts */
   learn(settings: unknown, fill = (text: string): string => text, name = ''): void {
     if (typeof settings === 'string') {
@@ -46,15 +56,24 @@ export class Secrets {
   }
 
   redact(text: string): string {
-    const spans = placesIn(text);
+    const spans = placesIn(text).map(([start, end]) => ({ start, end, isSecret: true }));
     for (const [length, parts] of this.#parts)
-      for (let at = 0; at + length <= text.length; at += 1)
-        if (parts.has(text.slice(at, at + length))) spans.push([at, at + length]);
+      for (let start = 0; start + length <= text.length; start += 1) {
+        const part = text.slice(start, start + length);
+        if (parts.has(part))
+          spans.push({ start, end: start + length, isSecret: !this.#names.some((name) => name.includes(part)) });
+      }
+    const joined: typeof spans = [];
+    for (const span of spans.sort((a, b) => a.start - b.start)) {
+      const last = joined.at(-1);
+      if (last === undefined || span.start > last.end) joined.push(span);
+      else Object.assign(last, { end: Math.max(last.end, span.end), isSecret: last.isSecret || span.isSecret });
+    }
     let shown = '';
     let hiddenTo = 0;
-    for (const [start, end] of spans.sort(([a], [b]) => a - b)) {
-      if (shown === '' || start > hiddenTo) shown += text.slice(hiddenTo, start) + REDACTED;
-      hiddenTo = Math.max(hiddenTo, end);
+    for (const { start, end } of joined.filter(({ isSecret }) => isSecret)) {
+      shown += text.slice(hiddenTo, start) + REDACTED;
+      hiddenTo = end;
     }
     return shown + text.slice(hiddenTo);
   }
