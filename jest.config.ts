@@ -27,6 +27,7 @@ const config: Config = {
   },
   moduleNameMapper: {
     '^aethel-chaos$': '<rootDir>/chaos/api/index.ts',
+    '^aethel-chaos/lattice$': '<rootDir>/chaos/lattice/api.ts',
     '^aethel-chaos/jest$': '<rootDir>/chaos/api/jest.ts',
   },
   testMatch: [

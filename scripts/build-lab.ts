@@ -39,6 +39,7 @@ async function buildPrograms(outdir: string): Promise<readonly string[]> {
     entryPoints: {
       main: 'scripts/lab-launcher.ts',
       session: 'chaos/session/main.ts',
+      'lattice-subject': 'chaos/lattice/subject.ts',
       'reaper-process': 'chaos/backends/reaper-process.ts',
     },
     outExtension: { '.js': '.mjs' },
@@ -57,7 +58,10 @@ async function buildApi(outdir: string): Promise<void> {
   await build({
     ...BUNDLE,
     outdir,
-    entryPoints: ['index', 'jest', 'lab-process'].map((name) => `chaos/api/${name}.ts`),
+    entryPoints: {
+      ...Object.fromEntries(['index', 'jest', 'lab-process'].map((name) => [name, `chaos/api/${name}.ts`])),
+      lattice: 'chaos/lattice/api.ts',
+    },
     format: 'cjs',
     target: 'node20',
     define: { 'import.meta.url': 'moduleUrl' },
@@ -85,11 +89,12 @@ function manifestOf(imported: readonly string[]): object {
     exports: {
       '.': { types: './types/api/index.d.ts', default: './index.js' },
       './jest': { types: './types/api/jest.d.ts', default: './jest.js' },
+      './lattice': { types: './types/lattice/api.d.ts', default: './lattice.js' },
       './package.json': './package.json',
     },
     // For `moduleResolution: node10`, which does not read `exports`.
     types: 'types/api/index.d.ts',
-    typesVersions: { '*': { jest: ['types/api/jest.d.ts'] } },
+    typesVersions: { '*': { jest: ['types/api/jest.d.ts'], lattice: ['types/lattice/api.d.ts'] } },
     dependencies: Object.fromEntries(pinned.filter(([name]) => needed.includes(name))),
   };
 }

@@ -5,7 +5,7 @@
  */
 export const PATIENT = [
   'chaos/cli/without-engine.test.ts',
-  'chaos/api/lab.test.ts',
+  'chaos/lattice/api.test.ts',
   'chaos/cli/clean.test.ts',
   'dashboard/server/room.test.ts',
   'chaos/cli/main.test.ts',

@@ -3,9 +3,9 @@
  * path of the report. A run that proves nothing gives an InconclusiveError instead.
  */
 import { AssertionError } from 'node:assert';
-import type { Lab, LatticeNode } from './lab.ts';
+import type { Lab, LabNode } from './lab.ts';
 import { describe } from './protocol.ts';
-import type { Mode } from './types.ts';
+import type { Fields } from './types.ts';
 
 /** Neither a pass nor a failure, so `.not` does not turn it into a pass. */
 class InconclusiveError extends Error {
@@ -46,16 +46,21 @@ export function assertLosesNoWrites(lab: Lab): Promise<void> {
   return assertHolds(lab, 'no-lost-writes');
 }
 
-/** Finishes the lab. All nodes show the same data in the end; in the lattice, also the same Merkle root. */
+/** Finishes the lab. All nodes show the same data in the end. */
 export function assertConverges(lab: Lab): Promise<void> {
   return assertHolds(lab, 'convergence');
 }
 
-/** Waits until this node of the lattice reports the mode. A failure finishes the lab, so that there is a report. */
-export async function assertReachesMode(node: LatticeNode, mode: Mode, limitMs = 30_000): Promise<void> {
-  const last = await node.mode({ waitFor: mode, limitMs });
-  if (last === mode) return;
-  const line = `${node.name} did not reach ${mode} within ${limitMs} ms; it reports ${last ?? 'nothing'}`;
+/**
+ * Waits until the status of this node has these fields; see `LabNode.status`. A failure finishes the lab, so that there
+ * is a report.
+ */
+export async function assertReachesStatus(node: LabNode, wanted: Fields, limitMs = 30_000): Promise<void> {
+  const last = await node.status({ waitFor: wanted, limitMs });
+  const shown = last && Object.fromEntries(Object.keys(wanted).map((field) => [field, last[field]]));
+  if (shown !== null && Object.keys(wanted).every((field) => shown[field] === wanted[field])) return;
+  const reported = shown === null ? 'nothing' : JSON.stringify(shown);
+  const line = `${node.name} did not reach ${JSON.stringify(wanted)} within ${limitMs} ms; it reports ${reported}`;
   const message = describe([line], await node.lab.finish());
   throw last === null ? new InconclusiveError(message) : new AssertionError({ message });
 }

@@ -4,9 +4,31 @@ export {
   assertHolds,
   assertLosesNoWrites,
   assertPasses,
-  assertReachesMode,
+  assertReachesStatus,
 } from './checks.ts';
-export { Lab, lattice } from './lab.ts';
-export type { Fault, LabBuilder, LatticeNode, Who } from './lab.ts';
-export type { Check, Claims, Duration, Mode, Outcome, Probe, Service, Step, TargetFields } from './types.ts';
+export { Lab } from './lab.ts';
+export type { Fault, LabBuilder, LabNode, Who } from './lab.ts';
+export type {
+  CheckResult,
+  Claims,
+  Duration,
+  Outcome,
+  Plugin,
+  Probe,
+  Service,
+  Step,
+  TargetFields,
+} from './types.ts';
 export type { Adapter, Asked, Call } from '../workloads/adapter/adapter-types.ts';
+export type {
+  CallContext,
+  CallRecord,
+  Check,
+  Context,
+  CustomFault,
+  Extensions,
+  FaultContext,
+  Item,
+  NodeHandle,
+  Workload,
+} from '../workloads/custom/types.ts';

@@ -8,10 +8,10 @@ import {
   assertHolds,
   assertLosesNoWrites,
   assertPasses,
-  assertReachesMode,
+  assertReachesStatus,
 } from './checks.ts';
 import { LabProcess } from './lab-process.ts';
-import type { Mode } from './types.ts';
+import type { Fields } from './types.ts';
 
 /** `import 'aethel-chaos/jest'` adds these to `expect`. Await each. `toPass` is `assertPasses`, and so on. */
 export interface LabMatchers {
@@ -19,7 +19,7 @@ export interface LabMatchers {
   toHold(claim: string): Promise<void>;
   toLoseNoWrites(): Promise<void>;
   toConverge(): Promise<void>;
-  toReachMode(mode: Mode, limitMs?: number): Promise<void>;
+  toReachStatus(wanted: Fields, limitMs?: number): Promise<void>;
 }
 
 declare global {
@@ -42,7 +42,7 @@ expect.extend({
   toHold: matcherOf(assertHolds, 'the claim holds'),
   toLoseNoWrites: matcherOf(assertLosesNoWrites, 'no write was lost'),
   toConverge: matcherOf(assertConverges, 'the nodes converged'),
-  toReachMode: matcherOf(assertReachesMode, 'the node reached the mode'),
+  toReachStatus: matcherOf(assertReachesStatus, 'the node reached the status'),
 });
 
 let older: ReadonlySet<LabProcess> = new Set();

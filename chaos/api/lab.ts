@@ -2,38 +2,37 @@
  * A running system, clients that work on it, and the faults that a test injects. It is one run of the lab, with the
  * same proofs, checkers and report as a run of the command line.
  *
- *     await using lab = await Lab.compose('docker-compose.yml').scale('node', 5).use(lattice).start();
- *     const cut = await lab.partition('node1', { port: 'p2p' });
- *     await cut.heal();
- *     await expect(lab).toLoseNoWrites();
+ *     await using lab = await Lab.compose('compose.yml').workload('orders', { submit, list }).start();
+ *     const crash = await lab.kill('redis');
+ *     await crash.heal();
+ *     await expect(lab).toPass();
  */
+import { merged } from './fields.ts';
 import { LabProcess } from './lab-process.ts';
 import type { Request } from './protocol.ts';
-import type { Claims, Duration, Mode, Outcome, Step, TargetFields } from './types.ts';
-
-/** For `use`: the compose file is that of Aethel Lattice, whose clients and checkers are built in. */
-export const lattice = 'lattice';
+import type { Claims, Duration, Fields, Outcome, Plugin, Step, TargetFields } from './types.ts';
+import { outlineOf } from '../workloads/custom/host.ts';
+import type { Check, CustomFault, Extensions, NodeHandle, Workload } from '../workloads/custom/types.ts';
 
 /** Nodes; or the name of a node, of a service, or of a role such as `leader`, `minority` or `all`. */
-export type Who = LatticeNode | string | readonly (LatticeNode | string)[];
+export type Who = LabNode | string | readonly (LabNode | string)[];
 
-export interface LatticeNode {
-  /** `db`; of a replica: `web-1`; in the lattice: `node1` */
-  readonly name: string;
-  /** As seen from this machine. A restart may change it. @param role default: the clients' port */
-  endpoint(role?: string): Promise<{ readonly host: string; readonly port: number }>;
-  /** Runs a command in its container. */
-  exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
-  logs(): Promise<string>;
-  /** Of a node of the lattice: its mode now, or at the end of the wait. @returns null if it does not answer */
-  mode(wanted?: { readonly waitFor: Mode; readonly limitMs: number }): Promise<Mode | null>;
+export interface LabNode extends NodeHandle {
+  /**
+   * What it says about itself now, or at the end of the wait. Only a plug-in gives its nodes a status.
+   * @returns null if it does not answer
+   */
+  status(wanted?: {
+    readonly waitFor: Fields;
+    readonly limitMs: number;
+  }): Promise<Readonly<Record<string, unknown>> | null>;
   readonly lab: Lab;
 }
 
 /** A fault in force. Leaving the block of `await using` heals it. */
 export interface Fault extends AsyncDisposable {
   /** those that its step named */
-  readonly nodes: readonly LatticeNode[];
+  readonly nodes: readonly LabNode[];
   /**
    * Proves that the fault is in effect, and lifts it. After the last one, it waits until the system serves as before.
    * Idempotent. @throws unless the fault is proven, or if the system does not recover
@@ -54,7 +53,7 @@ export class Lab implements AsyncDisposable {
     return new LabBuilder({ subject: { compose: files } });
   }
 
-  /** A copy of the project that this target file describes. */
+  /** A copy of the project that this target file describes; or the target that this module exports. */
   static target(file: string): LabBuilder {
     return new LabBuilder({ subject: { target: file } });
   }
@@ -67,7 +66,7 @@ export class Lab implements AsyncDisposable {
     return new LabBuilder({ subject: { containers: Object.fromEntries(ids) } });
   }
 
-  readonly nodes: readonly [LatticeNode, ...LatticeNode[]];
+  readonly nodes: readonly [LabNode, ...LabNode[]];
   /** decides which nodes a role means, and what clients do */
   readonly seed: number;
   readonly #process: LabProcess;
@@ -80,25 +79,22 @@ export class Lab implements AsyncDisposable {
   ) {
     this.#process = process;
     this.seed = seed;
-    this.nodes = nodes.map((name): LatticeNode => ({
-      name,
+    this.nodes = nodes.map((name): LabNode => ({
+      ...process.handleOf(name),
       lab: this,
-      endpoint: (role) => process.call('endpoint', name, role ?? null),
-      exec: (command) => process.call('exec', name, command),
-      logs: () => process.call('logs', name),
-      mode: (wanted) => process.call('mode', name, wanted ?? null),
-    })) as [LatticeNode, ...LatticeNode[]];
+      status: (wanted) => process.call('status', name, wanted ?? null),
+    })) as [LabNode, ...LabNode[]];
   }
 
   /** @throws RangeError */
-  node(name: string): LatticeNode {
+  node(name: string): LabNode {
     const found = this.nodes.find((node) => node.name === name);
     if (found !== undefined) return found;
     throw new RangeError(`there is no node ${name}, only ${this.nodes.map((node) => node.name).join(', ')}`);
   }
 
   /** Waits until there is exactly one. @throws if the target has no `leader` probe */
-  async leader(): Promise<LatticeNode> {
+  async leader(): Promise<LabNode> {
     const name = await this.#process.call('leader');
     if (name === null) throw new Error('the target has no `leader` probe');
     return this.node(name);
@@ -172,14 +168,38 @@ export class Lab implements AsyncDisposable {
 /** Immutable: each method returns a new builder, so tests can share one. */
 export class LabBuilder {
   readonly #request: Request;
+  readonly #extensions: Extensions;
 
-  constructor(request: Request) {
+  constructor(request: Request, extensions: Extensions = {}) {
     this.#request = request;
+    this.#extensions = extensions;
   }
 
-  /** What clients do and what must hold: the fields of a target file, or `lattice`. */
-  use(target: TargetFields | typeof lattice): LabBuilder {
-    return this.#with({ use: target });
+  /**
+   * What clients do and what must hold: the fields of a target file, or a plug-in. Fields are added to those of earlier
+   * calls. Services, `clients`, `env`, `variables` and `claims` are merged by name, and all else is replaced.
+   * @throws TypeError for a plug-in together with anything else
+   */
+  use(target: TargetFields | Plugin): LabBuilder {
+    const { use: before } = this.#request;
+    if (before === undefined) return this.#with({ use: target });
+    if ('plugin' in before || 'plugin' in target) throw new TypeError('a plug-in takes no other use()');
+    return this.#with({ use: merged(before, target) });
+  }
+
+  /** Adds clients that call your functions, in this process. They work beside the adapter or the steady probe. */
+  workload(name: string, workload: Workload): LabBuilder {
+    return this.#extended('workloads', name, workload);
+  }
+
+  /** Adds a check of the final state to the verdict. `toHold(name)` asserts it alone. */
+  check(name: string, check: Check): LabBuilder {
+    return this.#extended('checks', name, check);
+  }
+
+  /** Adds a kind of fault, for `lab.inject({ [name]: 'db' })` and `lab.play`. */
+  fault(name: string, fault: CustomFault): LabBuilder {
+    return this.#extended('faults', name, fault);
   }
 
   scale(service: string, replicas: number): LabBuilder {
@@ -201,7 +221,7 @@ export class LabBuilder {
     return this.#with({ prepareFor: [...(this.#request.prepareFor ?? []), ...steps] });
   }
 
-  /** Only the lattice also runs as processes, without Docker. */
+  /** Only a plug-in may also run as processes, without Docker. */
   on(backend: 'containers' | 'processes'): LabBuilder {
     return this.#with({ backend });
   }
@@ -225,11 +245,12 @@ export class LabBuilder {
   ): Promise<Lab> {
     const { signal, progress = () => undefined } = options;
     signal?.throwIfAborted();
-    const process = new LabProcess(progress);
+    const outline = outlineOf(this.#extensions);
+    const process = new LabProcess(progress, this.#extensions);
     const close = (): Promise<void> => process.close().catch(() => undefined);
     signal?.addEventListener('abort', () => void close(), { once: true });
     try {
-      return new Lab(process, await process.call('start', this.#request));
+      return new Lab(process, await process.call('start', { ...this.#request, outline }));
     } catch (error) {
       await close();
       signal?.throwIfAborted();
@@ -238,7 +259,14 @@ export class LabBuilder {
   }
 
   #with(changes: Partial<Request>): LabBuilder {
-    return new LabBuilder({ ...this.#request, ...changes });
+    return new LabBuilder({ ...this.#request, ...changes }, this.#extensions);
+  }
+
+  #extended(kind: keyof Extensions, name: string, added: unknown): LabBuilder {
+    if (typeof name !== 'string' || added === undefined)
+      throw new TypeError('give a name, and then the definition');
+    const extensions = this.#extensions;
+    return new LabBuilder(this.#request, { ...extensions, [kind]: { ...extensions[kind], [name]: added } });
   }
 }
 

@@ -1,5 +1,6 @@
 /** What a test and its lab's process (../session) say to each other, as JSON over Node's IPC channel. */
-import type { Claims, Mode, Outcome, Step, TargetFields } from './types.ts';
+import type { Invocation, Outline, Returned } from '../workloads/custom/host.ts';
+import type { Claims, Fields, Outcome, Plugin, Step, TargetFields } from './types.ts';
 
 /** Paths are relative to the working directory, which both processes share. */
 export interface Request {
@@ -8,7 +9,9 @@ export interface Request {
     | { readonly target: string }
     /** their ids, by service */
     | { readonly containers: Readonly<Record<string, readonly string[]>> };
-  readonly use?: TargetFields | 'lattice';
+  readonly use?: TargetFields | Plugin;
+  /** of the test's own functions, which stay in its process */
+  readonly outline?: Outline;
   readonly scale?: Readonly<Record<string, number>>;
   readonly claims?: Claims;
   readonly variables?: TargetFields['variables'];
@@ -24,10 +27,10 @@ export interface Commands {
   heal(id: number): Promise<void>;
   play(steps: readonly Step[]): Promise<void>;
   leader(): Promise<string | null>;
-  mode(
+  status(
     node: string,
-    wanted: { readonly waitFor: Mode; readonly limitMs: number } | null,
-  ): Promise<Mode | null>;
+    wanted: { readonly waitFor: Fields; readonly limitMs: number } | null,
+  ): Promise<Readonly<Record<string, unknown>> | null>;
   endpoint(node: string, role: string | null): Promise<{ readonly host: string; readonly port: number }>;
   exec(
     node: string,
@@ -47,7 +50,13 @@ export interface Call {
 
 export type Reply =
   | { readonly id: number; readonly value?: unknown; readonly error?: string }
-  | { readonly progress: string };
+  | { readonly progress: string }
+  /** The lab calls a function of the test. Without an invocation, it no longer waits for that call. */
+  | { readonly callback: number; readonly invocation?: Invocation };
+
+export interface CallbackResult extends Returned {
+  readonly callback: number;
+}
 
 /** The text of a failure: what is wrong, and how to look at it again. */
 export function describe(
@@ -55,9 +64,4 @@ export function describe(
   { seed, report }: Pick<Outcome, 'seed' | 'report'>,
 ): string {
   return [...lines, `seed: ${seed}`, `report: ${report}`].join('\n');
-}
-
-/** The name of a checker in the API. The lattice's checker of lost writes has a shorter one in its files. */
-export function claimOf(checker: string): string {
-  return checker === 'lost-writes' ? 'no-lost-writes' : checker;
 }

@@ -3,8 +3,13 @@
 /** Milliseconds, or a text like `250ms`, `1.5s` or `2m`. */
 export type Duration = number | `${number}${'ms' | 's' | 'm'}`;
 
-/** The lattice's `sync_mode`. */
-export type Mode = 'P2P' | 'HTTP' | 'NONE';
+/** Names a plug-in for `use`. `plugin`: the URL of a module that exports `subjectOf`; see `aethel-chaos/plugin`. */
+export interface Plugin {
+  readonly plugin: string;
+}
+
+/** Some fields of a node's status. */
+export type Fields = Readonly<Record<string, string | number | boolean | null>>;
 
 /** One verb with the nodes that it hits, and its fields: `{ isolate: 'leader', for: '5s' }`. Checked at run time. */
 export interface Step {
@@ -20,9 +25,15 @@ export interface Step {
 type OfData = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';
 type OfBank = 'conservation' | 'linearizable-bank';
 
-/** `false` withdraws a claim of the target. */
+type OfItems = 'no-lost-items' | 'no-duplicates' | 'graceful-stop';
+type OfTime = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
+
+/** `false` withdraws a claim of the target. The name of a check of your own takes the time for which it is repeated. */
 export type Claims = Readonly<
-  Partial<Record<OfData | OfBank, boolean> & Record<'availability' | 'recovery', Duration | false>>
+  Partial<Record<OfData | OfBank | OfItems, boolean> & Record<OfTime, Duration | false>> & {
+    'error-rate'?: `${number}%` | false;
+    [check: string]: boolean | Duration | `${number}%` | undefined;
+  }
 >;
 
 /** One question to one node. Set one of `http`, `tcp`, `connect` and `command`. Patterns are regular expressions. */
@@ -74,6 +85,8 @@ export interface TargetFields {
     readonly balances?: Probe & { readonly value: string };
   };
   readonly 'adapter-module'?: string;
+  /** exports `workloads`, `checks` and `faults`, which run in the lab's process */
+  readonly module?: string;
   readonly leader?: Probe;
   readonly setup?: readonly Probe[];
   /** as compose's `--profile` */
@@ -95,13 +108,13 @@ export interface Outcome {
   readonly reasons: readonly string[];
   /** why no passed check counts: an unproven fault, a run that ended early, something left behind */
   readonly doubts: readonly string[];
-  readonly checks: readonly Check[];
+  readonly checks: readonly CheckResult[];
   readonly seed: number;
   /** the path of report.html. The history and the evidence lie beside it */
   readonly report: string;
 }
 
-export interface Check {
+export interface CheckResult {
   /** the name of the claim */
   readonly name: string;
   /** `unknown`: too little was seen */

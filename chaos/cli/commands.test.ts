@@ -5,7 +5,7 @@ import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { parseCommand } from './cli.ts';
 import type { Verdict } from '../core/verdict.ts';
 import * as directories from '../core/run/run-directory.ts';
-import { dialectOf } from '../compose/dialect.ts';
+import { schemaOf } from '../compose/schema.ts';
 
 const { jest } = import.meta;
 const { unstable_mockModule: replace } = jest as unknown as {
@@ -39,7 +39,7 @@ replace('../compose/open.ts', () => ({
   targetOf: null,
   readCheckedTarget: null,
   readTarget: async () => ({
-    ...dialectOf(fakeTarget(() => undefined)),
+    ...schemaOf(fakeTarget(() => undefined)),
     name: 'shop',
     properties: [],
     environment: async () => sampleResults().environment,

@@ -2,7 +2,15 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
-import type { Choices, Command, ExploreCommand, GateCommand, ReplayCommand, RunCommand, ShrinkCommand } from './command-options.ts';
+import type {
+  Choices,
+  Command,
+  ExploreCommand,
+  GateCommand,
+  ReplayCommand,
+  RunCommand,
+  ShrinkCommand,
+} from './command-options.ts';
 import { explore } from '../explore/command.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';

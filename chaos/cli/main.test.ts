@@ -201,7 +201,10 @@ describe('a module as --target', () => {
     'is refused without a name',
     async () => {
       const { code, errors } = await chaos('list', '--target', moduleOf(''));
-      expect({ code, errors }).toEqual({ code: 3, errors: expect.stringContaining('no target: default.name') });
+      expect({ code, errors }).toEqual({
+        code: 3,
+        errors: expect.stringContaining('no target: default.name'),
+      });
     },
     LIMIT_MS,
   );

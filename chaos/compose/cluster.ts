@@ -4,6 +4,7 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { ComposeCluster } from '../backends/docker/cluster.ts';
 import type { Replica } from '../backends/docker/cluster.ts';
 import { labelsOf } from '../backends/docker/engine.ts';
+import type { Inspection } from '../backends/docker/engine.ts';
 import { localBaseImage } from '../backends/docker/image.ts';
 import type { NetworkHooks } from '../backends/docker/network/network.ts';
 import { withDisks, withVolumes } from './disks.ts';
@@ -13,7 +14,7 @@ import { FaultError } from '../core/fault.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { allOrFirstError } from '../core/util/settle.ts';
 import { NotSteadyError } from '../core/lab.ts';
-import { poll } from '../core/util/poll.ts';
+import { poll, pollProblem } from '../core/util/poll.ts';
 import { MountCopier } from './mount-copier.ts';
 import { withCopiedMounts } from './mounts.ts';
 import { networksOf, whyNotOnNetworks } from './networks.ts';
@@ -40,8 +41,10 @@ export interface TargetClusterOptions {
   readonly died?: (death: Death) => void;
 }
 
-/** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
+/** Guesses, both generous: a timeout should mean a broken target, not a slow machine. */
+export const START_LIMIT_MS = 120_000;
 const LEADER_LIMIT_MS = 20_000;
+/** For the lab's own probes, such as readiness. A guess: a busy machine takes a second to run a command. */
 const PROBE_TIMEOUT_MS = 3_000;
 
 export class TargetCluster extends ComposeCluster<TargetNode> {
@@ -54,6 +57,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   /** Before that, a service may well exit until those that it needs are there. */
   #isOpen = false;
   #project: Project | undefined;
+  #inspections: Promise<readonly Inspection[]> | undefined;
 
   constructor(engine: ContainerRuntimeClient, target: Description, options: TargetClusterOptions) {
     super(engine, options.runId);
@@ -110,7 +114,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
   /** How much longer than usual the nodes may take to get ready: the longest `start_period` of their health checks. */
   async startPeriodMs(): Promise<number> {
-    const all = await Promise.all(this.nodes.map((node) => node.inspect()));
+    const all = await (this.#inspections ??= Promise.all(this.nodes.map((node) => node.inspect())));
     return Math.max(0, ...all.map(({ Config }) => (Config.Healthcheck?.StartPeriod ?? 0) / 1e6));
   }
 
@@ -130,6 +134,21 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
           `${node.name} ended with ${ExitCode} before any fault: ${endOfLog(await node.logs())}`,
         );
     }
+  }
+
+  /** Waits until nothing is wrong before the first fault. @throws NotSteadyError */
+  async require(what: string, whyNot: () => Promise<string | null>): Promise<void> {
+    const budgetMs = this.target['start-limit'] ?? START_LIMIT_MS + (await this.startPeriodMs());
+    const { signal } = this.#options;
+    const problem = await pollProblem(() => this.requireRunning().then(whyNot), {
+      everyMs: 200,
+      budgetMs,
+      signal,
+    });
+    if (problem !== null)
+      throw new NotSteadyError(
+        `${what} after ${budgetMs / 1000} s: ${problem}. The target's start-limit sets this time`,
+      );
   }
 
   /** @returns null if the probe is ok, else its answer or why there is none */

@@ -11,7 +11,7 @@ import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { FILES, RunUnreadableError } from '../core/run/run-directory.ts';
 import { jsonSchemaOf } from '../core/scenario/file.ts';
-import { ANY_TARGET } from './dialect.ts';
+import { ANY_TARGET } from './schema.ts';
 import { readCheckedTarget } from './open.ts';
 import { scaffold } from './scaffold.ts';
 import { TargetFile } from './target.ts';

@@ -7,7 +7,7 @@ import { isTcp, numberOf } from '../core/util/port.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { FaultError } from '../core/fault.ts';
 import type { Asked } from '../workloads/adapter/adapter-types.ts';
-import { untilAborted } from './probe.ts';
+import { untilAborted } from '../core/util/poll.ts';
 import type { Probe } from './probe.ts';
 import { commandOf } from './project.ts';
 import type { Service, Description } from './target.ts';

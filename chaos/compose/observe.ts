@@ -14,7 +14,7 @@ import { BadFileError } from '../core/util/files.ts';
 import { poll } from '../core/util/poll.ts';
 import { newRunId } from '../core/run/run-directory.ts';
 import { TargetCluster } from './cluster.ts';
-import { START_LIMIT_MS } from './driver.ts';
+import { START_LIMIT_MS } from './cluster.ts';
 import type { TargetNode } from './node.ts';
 import { ask, Probe } from './probe.ts';
 import { commandOf } from './project.ts';

@@ -9,9 +9,9 @@ import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Opened, OpenOptions, Target } from '../core/target.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { CLAIMS } from './claims.ts';
+import { claimsOf } from '../core/scenario/file.ts';
 import { TargetCluster } from './cluster.ts';
-import { dialectOf } from './dialect.ts';
+import { schemaOf } from './schema.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
 import { readProject } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
@@ -36,16 +36,16 @@ export async function readCheckedTarget(file: string): Promise<Target> {
   return targetOf({ ...description, project });
 }
 
-/** @param stableMs see `TargetDriver`. @throws BadFileError */
+/** @param stableMs see `recoveryWorkload`. @throws BadFileError */
 export function targetOf(description: Description, stableMs?: number): Target {
-  const schema = dialectOf(description, stableMs);
+  const schema = schemaOf(description, stableMs);
   const gate = readGate(description);
   const scenarios = [...gate.map(({ scenario }) => scenario), randomScenario(description)];
   return {
     ...schema,
     environment: describeEnvironment,
     name: description.name,
-    properties: [...Object.keys(CLAIMS), 'stays-up'],
+    properties: [...Object.keys(claimsOf(schema)), 'stays-up'],
     gate,
     scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
     builderOf: (nodes) => {

@@ -13,6 +13,7 @@ import { connect, isIP } from 'node:net';
 import type { Socket } from 'node:net';
 import tls from 'node:tls';
 import { z } from 'zod';
+import { untilAborted } from '../core/util/poll.ts';
 import type { Asked } from '../workloads/adapter/adapter-types.ts';
 import { Name } from '../core/util/files.ts';
 import { fill } from './template.ts';
@@ -133,16 +134,6 @@ export function templatesOf({
   command = [],
 }: Probe): readonly string[] {
   return [request, body, tcp, ...Object.values(headers), ...command].filter((text) => text !== undefined);
-}
-
-/** Rejects when the signal aborts, even if the work ignores the signal. */
-export async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
-  const { promise, resolve, reject } = Promise.withResolvers<T>();
-  const giveUp = (): void => reject(signal.reason);
-  signal.addEventListener('abort', giveUp);
-  if (signal.aborted) giveUp();
-  work.then(resolve, reject);
-  return promise.finally(() => signal.removeEventListener('abort', giveUp));
 }
 
 /** Leaving the loop closes the stream. */

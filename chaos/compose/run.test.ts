@@ -74,7 +74,9 @@ it('show a read that succeeded after the last fault, however late, and are judge
     99,
   );
   expect(results).toMatchObject({ scenario: 'shop/kill', verdict: 'pass' });
-  expect((await judgeAgain(directory, { builtIn: targetOf(fakeTarget(() => undefined)) })).differences).toEqual([]);
+  expect(
+    (await judgeAgain(directory, { builtIn: targetOf(fakeTarget(() => undefined)) })).differences,
+  ).toEqual([]);
 });
 
 function run(

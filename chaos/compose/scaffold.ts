@@ -7,7 +7,7 @@ import type { TargetFields } from '../api/types.ts';
 import { NODES_MAX } from '../core/fault-spec.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { Secrets } from '../core/util/secrets.ts';
-import { START_LIMIT_MS } from './driver.ts';
+import { START_LIMIT_MS } from './cluster.ts';
 import { observe } from './observe.ts';
 import type { Observation, Observing } from './observe.ts';
 import { readProject } from './project.ts';

@@ -2,10 +2,10 @@
 import { BadFileError } from '../core/util/files.ts';
 import type { GateEntry } from '../core/target.ts';
 import { drawFaults } from '../faults/draw.ts';
-import { propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { scheduled } from '../core/scenario/scheduled.ts';
-import { dialectOf, whyNotClaimable } from './dialect.ts';
+import { schemaOf, whyNotClaimable } from './schema.ts';
 import type { Description, Entry } from './target.ts';
 
 /** @param entry what the target's gate changes. @throws BadFileError, also if it does not fit the target */
@@ -15,8 +15,9 @@ export function readScenario(
   entry: Partial<Entry> = {},
   source?: string,
 ): Scenario {
-  const read = readScenarioFile(file, dialectOf(description), entry.nodes ?? null, source);
-  const properties = propertiesOf([description, read, entry]);
+  const schema = schemaOf(description);
+  const read = readScenarioFile(file, schema, entry.nodes ?? null, source);
+  const properties = propertiesOf([defaultsOf(schema), description, read, entry]);
   for (const claim of Object.keys(properties.claims)) {
     const problem = whyNotClaimable(claim, description);
     if (problem !== null) throw new BadFileError(`${file}: ${claim} ${problem}`);
@@ -40,7 +41,11 @@ export function readGate(description: Description): readonly GateEntry[] {
 
 export function randomScenario(description: Description): Scenario {
   const except = { availability: 'random faults may hit more nodes than the system can spare' };
-  const properties = propertiesOf([description, description.claims['availability'] ? { except } : {}]);
+  const properties = propertiesOf([
+    defaultsOf(schemaOf(description)),
+    description,
+    description.claims['availability'] ? { except } : {},
+  ]);
   return scheduled({
     name: 'random',
     isRandom: true,

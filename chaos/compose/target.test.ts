@@ -53,7 +53,6 @@ describe('the file of a target', () => {
     ['5432', '65536/udp', 't.yml:7: services.db.ports.sql: must be a port from 1 to 65535'],
     ['5432', '53/sctp', 't.yml:7: services.db.ports.sql: must be a port from 1 to 65535'],
     ['name: shop', 'name: shop\nname: again', 't.yml:2: Map keys must be unique'],
-    ['steady: { http: GET / }', '', 't.yml:1: needs exactly one of adapter, adapter-module and steady'],
   ])('names the line where %s became %s', (from, to, line) => {
     expect(problemsOf(SHOP.replace(from, to))[0]).toContain(line);
   });
@@ -174,4 +173,10 @@ describe('a scenario of a target', () => {
     expect(steps.length).toBeGreaterThan(3);
     expect(claims).toEqual({ recovery: 1_500 });
   });
+});
+
+it('refuses a target that has no clients', async () => {
+  await expect(readDescription('t.yml', SHOP.replace('steady: { http: GET / }', ''))).rejects.toThrow(
+    't.yml:1: needs one of adapter, adapter-module and steady, or a workload',
+  );
 });

@@ -12,7 +12,9 @@ import { adapterOf, importAdapter, Operations } from './adapter.ts';
 import type { Adapter } from '../workloads/adapter/adapter-types.ts';
 import { OF_DATA } from '../workloads/adapter/index.ts';
 import { CLAIMS, Claims, Except, VariableValues } from './claims.ts';
-import { Duration, Name, parseText, readText } from '../core/util/files.ts';
+import { BadFileError, Duration, Name, parseText, readText } from '../core/util/files.ts';
+import { importExtensions } from '../workloads/custom/index.ts';
+import type { Hosted } from '../workloads/custom/index.ts';
 import { Probe, templatesOf } from './probe.ts';
 import type { Project } from './project.ts';
 import { fill, problemsOf } from './template.ts';
@@ -75,6 +77,7 @@ const Fields = z.strictObject({
   steady: Probe.optional().describe('what clients ask of a target without an adapter'),
   adapter: Operations.optional(),
   'adapter-module': File.optional(),
+  module: File.optional().describe('exports your own workloads, checks and faults'),
   claims: Claims,
   gate: z.array(Entry).max(100).default([]),
 });
@@ -89,7 +92,9 @@ export const TargetFile = Fields.superRefine(
 );
 
 /** A target file as it was read. */
-export interface Description extends Omit<Fields, 'adapter' | 'adapter-module'> {
+export interface Description extends Omit<Fields, 'adapter' | 'adapter-module' | 'module'> {
+  /** the user's own functions: those of `module`, and those of a test */
+  readonly extensions: readonly Hosted[];
   /** the probes that `adapter` is made of, unless it is a module */
   readonly operations?: Operations | undefined;
   /** absolute, like the files in `compose` */
@@ -101,13 +106,31 @@ export interface Description extends Omit<Fields, 'adapter' | 'adapter-module'> 
   readonly containers?: Readonly<Record<string, readonly string[]>>;
 }
 
-/** Reads the file, and its adapter module. @throws BadFileError */
-export async function readDescription(given: string, source = readText(given)): Promise<Description> {
-  const { adapter, 'adapter-module': module, gate, ...fields } = parseText(source, TargetFile, given);
+/** Reads the file, and its modules. @param own the functions of a test. @throws BadFileError */
+export async function readDescription(
+  given: string,
+  source = readText(given),
+  own: readonly Hosted[] = [],
+): Promise<Description> {
+  const {
+    adapter,
+    'adapter-module': module,
+    module: extending,
+    gate,
+    ...fields
+  } = parseText(source, TargetFile, given);
   const beside = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(given), name);
   const probed = adapter === undefined ? null : adapterOf(adapter);
+  const extensions = [
+    ...(extending === undefined ? [] : [await importExtensions(path.resolve(beside(extending)))]),
+    ...own,
+  ];
+  const hasWorkload = extensions.some(({ outline }) => Object.keys(outline.workloads).length > 0);
+  if (!hasWorkload && [adapter, module, fields.steady].every((way) => way === undefined))
+    throw new BadFileError(`${given}:1: needs one of adapter, adapter-module and steady, or a workload`);
   return {
     ...fields,
+    extensions,
     file: path.resolve(given),
     compose: fields.compose.map((name) => path.resolve(beside(name))),
     'env-files': fields['env-files'].map((name) => path.resolve(beside(name))),
@@ -157,11 +180,10 @@ function* contradictionsOf(target: Fields): Generator<Problem> {
   if (Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0) > NODES_MAX)
     yield [['services'], `more than ${NODES_MAX} containers`];
   const ways = [adapter, target['adapter-module'], steady].filter((way) => way !== undefined);
-  if (ways.length === 0 || (ways.length > 1 && steady === undefined))
-    yield [[], 'needs exactly one of adapter, adapter-module and steady'];
+  if (ways.length > 1 && steady === undefined) yield [[], 'needs only one of adapter and adapter-module'];
   if (steady !== undefined && ways.length > 1)
     yield [['steady'], 'remove this: the adapter says what clients do'];
-  else if (steady !== undefined) {
+  else if (adapter === undefined && target['adapter-module'] === undefined) {
     yield* dataClaimsOf(claims, ['claims']);
     for (const [i, entry] of gate.entries()) yield* dataClaimsOf(entry.claims, ['gate', i, 'claims']);
   }

@@ -1,7 +1,6 @@
 /** A schedule of the search as a scenario file, and a failure as a jest test. */
 import { inspect } from 'node:util';
 import { Document, isMap, visit } from 'yaml';
-import { claimOf } from '../api/protocol.ts';
 import { fileStepsOf, inWords } from './draw.ts';
 import type { Drawn } from './draw.ts';
 import type { Failure } from './search.ts';
@@ -25,8 +24,7 @@ export function scenarioText(name: string, steps: readonly Drawn[], seed: number
  * @param isTypeScript false: CommonJS, which jest runs without any configuration
  */
 export function testText(failure: Failure, frame: Frame, builder: string, isTypeScript: boolean): string {
-  const { checker, steps, seed, repeated } = failure;
-  const claim = claimOf(checker);
+  const { checker: claim, steps, seed, repeated } = failure;
   const code = (value: unknown): string => inspect(value, { breakLength: Infinity });
   const onDisks = fileStepsOf(steps.filter(({ kind }) => kind === 'power-loss'));
   const calls = [
@@ -36,11 +34,15 @@ export function testText(failure: Failure, frame: Frame, builder: string, isType
     `seed(${seed})`,
     'start()',
   ];
-  const imports = isTypeScript
-    ? (names: string) => `import { ${names} } from 'aethel-chaos';\nimport 'aethel-chaos/jest';`
-    : (names: string) => `const { ${names} } = require('aethel-chaos');\nrequire('aethel-chaos/jest');`;
+  const importOf = (name: string, from: string): string =>
+    isTypeScript ? `import { ${name} } from '${from}';` : `const { ${name} } = require('${from}');`;
+  const imports = [
+    importOf('Lab', 'aethel-chaos'),
+    ...(/(?<=\.use\()\w+/.exec(builder) ?? []).map((plugin) => importOf(plugin, `aethel-chaos/${plugin}`)),
+    isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
+  ];
   return `// Written by aethel-chaos explore. It failed again in ${repeated.failed} of ${repeated.of} runs.
-${imports(['Lab', ...(/(?<=\.use\()\w+/.exec(builder) ?? [])].join(', '))}
+${imports.join('\n')}
 
 test(${code(`${claim} holds under: ${inWords(steps)}`)}, async () => {
   const lab = await ${builder}

@@ -2,7 +2,7 @@ import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
-import { adapterCheckersOf, OF_DATA } from '../workloads/adapter/index.ts';
+import { ANY_TARGET } from '../compose/schema.ts';
 import { modeAfterCut, RECOVERY } from './budgets.ts';
 import { Verdict } from '../core/verdict.ts';
 import { remarksOf, tablesOf, totalOf } from '../report/gate.ts';
@@ -25,7 +25,8 @@ it('translates every claim and scenario of the lattice', () => {
 });
 
 it('translates the claims of any target without the lattice', () => {
-  const claims = [...OF_DATA, ...adapterCheckersOf({ availability: 1_000 })].map(({ claim }) => claim);
+  const all = Object.fromEntries(Object.keys(claimsOf(ANY_TARGET)).map((name) => [name, 1]));
+  const claims = checkersOf(ANY_TARGET, { claims: all, exceptions: {} }).map(({ claim }) => claim);
   expect(claims.filter((text) => inPortuguese(text) === text)).toEqual([]);
 });
 

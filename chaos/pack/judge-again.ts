@@ -10,7 +10,8 @@ import type { Properties } from '../core/history/properties.ts';
 import { Name } from '../core/util/files.ts';
 import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
-import { ANY_TARGET } from '../compose/dialect.ts';
+import { judging } from '../workloads/custom/index.ts';
+import { ANY_TARGET } from '../compose/schema.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../core/run/run-directory.ts';
 import { checkersOf, Judgement as HistoryJudgement } from '../core/run/judgement.ts';
 import type { TargetSchema } from '../core/scenario/scenario.ts';
@@ -119,7 +120,10 @@ async function readAgain(file: string, results: Results, target: TargetSchema): 
   const begun: Again['begun'][number][] = [];
   let judgement: HistoryJudgement | null = null;
   const judgementOf = (): HistoryJudgement =>
-    (judgement ??= new HistoryJudgement(checkersOf(target, propertiesOf(begun[0])), results.nodes));
+    (judgement ??= new HistoryJudgement(
+      checkersOf(judging(target, propertiesOf(begun[0]).claims), propertiesOf(begun[0])),
+      results.nodes,
+    ));
   let mayBeUnsupported = true;
   const faultLines: OpOf<typeof FAULT>[] = [];
   for await (const op of readHistory(file)) {

@@ -2,7 +2,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { LATTICE } from '../lattice/target.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
-import { ANY_TARGET } from '../compose/dialect.ts';
+import { ANY_TARGET } from '../compose/schema.ts';
 import { recoveryFrom } from '../core/history/measures.ts';
 import type { Lab } from '../core/lab.ts';
 import type { Attempt, Gate, GateResults } from '../core/run/results.ts';

@@ -165,12 +165,12 @@ describe('a pack that is judged again', () => {
     const weakened = (scenario: string, exceptions: Results['exceptions']) => {
       const history = (files['history.jsonl'] ?? '').replace(
         '"node-kill"',
-        `"${scenario}","exceptions":{"lost-writes":"${reason}"}`,
+        `"${scenario}","exceptions":{"no-lost-writes":"${reason}"}`,
       );
       const changed = JSON.stringify({ ...results, scenario, exceptions });
       return packed({ ...files, 'history.jsonl': history, 'results.json': changed });
     };
-    const shipped = weakened('node-kill', [{ checker: 'lost-writes', reason }]);
+    const shipped = weakened('node-kill', [{ checker: 'no-lost-writes', reason }]);
     await expect(verify(shipped, null)).rejects.toThrow("other checks than the lab's node-kill");
     await expect(verify(weakened('mine', []), null)).rejects.toThrow('its exceptions differ');
   });
@@ -243,7 +243,7 @@ describe('the pack of a gate', () => {
   });
 
   it('tells of its runs what they are', async () => {
-    const known = { breaks: ['lost-writes'], verdict: 'pass' } as const;
+    const known = { breaks: ['no-lost-writes'], verdict: 'pass' } as const;
     for (const change of [{ scenario: 'p2p-cut' }, { reasons: [] }, { succeeded: 200 }, { known }])
       await expect(verify(packed(gateOf(change)), null)).rejects.toThrow('disagrees with the run one');
   });

@@ -13,6 +13,15 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'transfers and reads of all balances are linearizable':
     'as transferências e as leituras de todos os saldos são linearizáveis',
   'all nodes end with the same data': 'todos os nós terminam com os mesmos dados',
+  'nothing that was accepted is lost': 'nada do que foi aceito se perde',
+  'nothing takes effect twice': 'nada tem efeito duas vezes',
+  'everything that was accepted is processed in the end': 'tudo o que foi aceito é processado no final',
+  'every call ends': 'toda chamada termina',
+  'no call that began before a graceful stop fails':
+    'nenhuma chamada iniciada antes de uma parada ordenada falha',
+  'no call takes longer than its limit': 'nenhuma chamada excede seu limite de tempo',
+  '99 % of the calls end in time': '99 % das chamadas terminam a tempo',
+  'the share of errors stays within its limit': 'a proporção de erros fica dentro do limite',
   'no outage is longer than its budget': 'nenhuma interrupção excede sua meta',
   'after each fault, all nodes serve as before in time':
     'após cada falha, todos os nós voltam a atender a tempo',

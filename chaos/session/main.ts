@@ -1,16 +1,39 @@
 /** The process behind one `Lab` of the API (../api). It performs the calls, and cleans up when the test is gone. */
 import { inspect } from 'node:util';
-import type { Call, Reply } from '../api/protocol.ts';
+import type { Call, CallbackResult, Reply } from '../api/protocol.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { UncaughtError } from '../core/util/interrupt.ts';
+import type { Invoke, Returned } from '../workloads/custom/host.ts';
 import { Session } from './session.ts';
 
 const CLEAN_UP_LIMIT_MS = 120_000;
+const GONE: Returned = { outcome: 'info', error: "the test's process has ended" };
 
-const session = new Session((progress) => void reply({ progress }));
+/** the open calls of the test's functions */
+const callbacks = new Map<number, (returned: Returned) => void>();
+let lastCallback = 0;
+const invoke: Invoke = (invocation, signal) => {
+  if (!process.connected) return Promise.resolve(GONE);
+  const callback = (lastCallback += 1);
+  const giveUp = (): void => void reply({ callback });
+  signal.addEventListener('abort', giveUp);
+  void reply({ callback, invocation });
+  return new Promise<Returned>((resolve) => callbacks.set(callback, resolve)).finally(() => {
+    signal.removeEventListener('abort', giveUp);
+    callbacks.delete(callback);
+  });
+};
+const session = new Session((progress) => void reply({ progress }), invoke);
 
-process.on('message', (call: Call) => void perform(call));
+process.on('message', (message: Call | CallbackResult) => {
+  if (!('callback' in message)) return void perform(message);
+  const { callback, ...returned } = message;
+  callbacks.get(callback)?.(returned);
+});
+process.on('disconnect', () => {
+  for (const end of callbacks.values()) end(GONE);
+});
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) process.on(event, () => void leave());
 // An adapter module may throw in a callback.
 process.on('uncaughtException', (error) => session.abort(new UncaughtError(`uncaught: ${inspect(error)}`)));

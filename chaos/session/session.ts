@@ -2,10 +2,13 @@
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import path from 'node:path';
-import { claimOf, describe } from '../api/protocol.ts';
+import { describe } from '../api/protocol.ts';
 import type { Commands, Request } from '../api/protocol.ts';
-import type { Mode, Outcome, Step } from '../api/types.ts';
-import type { ClusterNode } from '../core/cluster.ts';
+import type { Outcome, Step } from '../api/types.ts';
+import type { Invoke } from '../workloads/custom/host.ts';
+import { handleOf } from '../workloads/custom/index.ts';
+import type { NodeHandle } from '../workloads/custom/types.ts';
+import type { Cluster } from '../core/cluster.ts';
 import { parseSpec } from '../core/fault-kind.ts';
 import { namedBy } from '../core/fault-spec.ts';
 import { poll } from '../core/util/poll.ts';
@@ -33,6 +36,7 @@ const SEED_MAX = 0xffff_ffff;
 
 export class Session implements Commands {
   readonly #progress: (line: string) => void;
+  readonly #invoke: Invoke;
   readonly #aborting = new AbortController();
   readonly #finishing = Promise.withResolvers<void>();
   readonly #faults = new Map<number, ActiveFault>();
@@ -40,8 +44,12 @@ export class Session implements Commands {
   #ids = 0;
   #started: Started | null = null;
   #outcome: Promise<Outcome> | null = null;
+  /** known before the clients start, because the test's functions may ask for its nodes */
+  #cluster: Cluster | null = null;
 
-  constructor(progress: (line: string) => void) {
+  /** @param invoke calls a function of the test */
+  constructor(progress: (line: string) => void, invoke: Invoke) {
+    this.#invoke = invoke;
     this.#progress = progress;
   }
 
@@ -84,14 +92,15 @@ export class Session implements Commands {
     return (await this.#parts.lab.cluster.leader?.()) ?? null;
   }
 
-  async mode(node: string, wanted: Parameters<Commands['mode']>[1]): Promise<Mode | null> {
+  async status(name: string, wanted: Parameters<Commands['status']>[1]): ReturnType<Commands['status']> {
     const { clients, lab } = this.#parts;
     const asking = clients.find((one) => one.status !== undefined);
-    if (asking === undefined) throw new TypeError('only nodes of the lattice have a mode');
-    let last: Mode | null = null;
-    const isOver = async (): Promise<true | null> =>
-      (last = ((await asking.status?.(node)) as { sync_mode: Mode } | null)?.sync_mode ?? null) ===
-        wanted?.waitFor || null;
+    if (asking === undefined) throw new TypeError('the nodes of this target have no status');
+    let last = null as Awaited<ReturnType<Commands['status']>>;
+    const isOver = async (): Promise<true | null> => {
+      last = (await asking.status?.(name)) as typeof last;
+      return Object.entries(wanted?.waitFor ?? {}).every(([field, value]) => last?.[field] === value) || null;
+    };
     await poll(isOver, { everyMs: 50, budgetMs: wanted?.limitMs ?? 0, signal: lab.signal });
     return last;
   }
@@ -101,9 +110,7 @@ export class Session implements Commands {
   }
 
   exec(name: string, command: readonly string[]): ReturnType<Commands['exec']> {
-    const node = this.#nodeOf(name);
-    if (node.exec === undefined) throw new TypeError(`${name} is no container`);
-    return node.exec(command);
+    return this.#nodeOf(name).exec(command);
   }
 
   logs(node: string): Promise<string> {
@@ -129,7 +136,13 @@ export class Session implements Commands {
 
   async #run(request: Request, seed: number, started: (parts: Started) => void): Promise<Run> {
     const [{ signal }, progress] = [this.#aborting, this.#progress];
-    const { target, nodes } = await subjectOf(request, { signal, progress });
+    const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
+    const invokerOn = (cluster: Cluster): Invoke => ((this.#cluster = cluster), this.#invoke);
+    const { target, nodes } = await subjectOf(
+      request,
+      { source: 'Lab', outline, invokerOn },
+      { signal, progress },
+    );
     const {
       claims,
       variables,
@@ -201,10 +214,9 @@ export class Session implements Commands {
     return this.#started;
   }
 
-  #nodeOf(name: string): ClusterNode {
-    const node = this.#parts.lab.cluster.nodes.find((one) => one.name === name);
-    if (node === undefined) throw new RangeError(`there is no node ${name}`);
-    return node;
+  #nodeOf(name: string): NodeHandle {
+    const cluster = this.#cluster ?? this.#parts.lab.cluster;
+    return handleOf(cluster, name);
   }
 }
 
@@ -225,7 +237,7 @@ function outcomeOf({ results, proofs, directory }: Run): Outcome {
       ...cleanUp.leftovers.map((what) => `left behind: ${what}`),
     ],
     checks: checks.map((check) => ({
-      name: claimOf(check.checker),
+      name: check.checker,
       verdict: check.verdict,
       detail: check.detail,
       counterexamples: check.violations.map(({ what }) => what),

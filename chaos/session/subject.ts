@@ -1,10 +1,12 @@
 /** Turns what a test has told its builder into a target. */
-import path from 'node:path';
 import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
-import { LATTICE_SERVICE } from '../lattice/cluster/ports.ts';
+import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import { importTarget, isTargetModule } from '../core/target-module.ts';
+import type { Target } from '../core/target.ts';
+import { extend } from '../workloads/custom/index.ts';
+import type { Hosted } from '../workloads/custom/index.ts';
 import { IS_PACKAGED } from '../core/util/program.ts';
-import { lattice } from '../lattice/target.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { targetOf } from '../compose/open.ts';
 import { draftTarget } from '../compose/scaffold.ts';
@@ -15,23 +17,39 @@ import { NODES_MAX } from '../core/fault-spec.ts';
 
 type Options = Pick<RunOptions, 'signal' | 'progress'>;
 
-const LATTICE_NODES_MIN = 3;
+type Subject = Pick<RunOptions, 'target' | 'nodes'>;
 
-/** @throws TypeError, RangeError, BadFileError */
-export async function subjectOf(
-  request: Request,
-  options: Options,
-): Promise<Pick<RunOptions, 'target' | 'nodes'>> {
+/** What the module of a plug-in exports, so that a test can `use` it. */
+export interface PluginModule {
+  /** @param request the files of `Lab.compose`, and the replicas of `scale` by service. @throws if it does not fit */
+  readonly subjectOf: (request: {
+    readonly compose: readonly string[];
+    readonly scale: Readonly<Record<string, number>>;
+  }) => Subject;
+}
+
+/** @param own the test's functions. @throws TypeError, RangeError, BadFileError */
+export async function subjectOf(request: Request, own: Hosted, options: Options): Promise<Subject> {
   const { subject, use, scale = {}, backend = 'containers' } = request;
   if (IS_PACKAGED && backend !== 'containers') throw new TypeError('the package runs only containers');
-  if (use === 'lattice') return latticeOf(request);
-  if (backend !== 'containers') throw new TypeError('only the lattice runs as processes');
+  if (use !== undefined && 'plugin' in use) {
+    const compose = 'compose' in subject ? subject.compose : [];
+    return withOwn(((await import(use.plugin)) as PluginModule).subjectOf({ compose, scale }), own);
+  }
   if ('target' in subject && use !== undefined)
     throw new TypeError('a target file takes no use(); change it with claims(), variables() or scale()');
+  if ('target' in subject && isTargetModule(subject.target))
+    return withOwn(
+      { target: await importTarget(subject.target), nodes: Object.values(scale)[0] ?? null },
+      own,
+    );
+  if (backend !== 'containers') throw new TypeError('a compose project runs only on containers');
   if ('containers' in subject && Object.keys(scale).length > 0)
     throw new TypeError('the lab cannot scale containers that it has not started');
   const description =
-    'target' in subject ? await readDescription(subject.target) : await describe(subject, use ?? {}, options);
+    'target' in subject
+      ? await readDescription(subject.target, undefined, [own])
+      : await describe(subject, use ?? {}, own, options);
   const services = { ...description.services };
   for (const [name, replicas] of Object.entries(scale)) {
     const service = services[name];
@@ -42,26 +60,28 @@ export async function subjectOf(
   return { target: targetOf({ ...description, services, gate: [] }), nodes: null };
 }
 
-function latticeOf({ subject, scale = {} }: Request): Pick<RunOptions, 'target' | 'nodes'> {
-  const [file = '', ...more] = 'compose' in subject ? subject.compose : [];
-  if (path.basename(file) !== 'docker-compose.yml' || more.length > 0)
-    throw new TypeError('use(lattice) needs Lab.compose() with the docker-compose.yml of Aethel Lattice');
-  const { [LATTICE_SERVICE]: replicas, ...others } = scale;
-  if (Object.keys(others).length > 0) throw new RangeError(`the lattice scales only ${LATTICE_SERVICE}`);
-  return {
-    target: lattice({ checkout: path.dirname(path.resolve(file)) }),
-    nodes: replicas === undefined ? null : within(replicas, LATTICE_NODES_MIN),
+/** The target of a plug-in, with the test's functions. */
+function withOwn({ target: plain, nodes }: Subject, own: Hosted): Subject {
+  const target: Target = {
+    ...plain,
+    ...extend(plain, [own]),
+    parse: (source, { file }) => {
+      const read = readScenarioFile(file, target, nodes, source);
+      return scenarioOf(read, propertiesOf([defaultsOf(target), read]));
+    },
   };
+  return { target, nodes: nodes === null ? null : within(nodes, plain.nodesMin ?? 1) };
 }
 
 async function describe(
   subject: Exclude<Request['subject'], { readonly target: string }>,
   given: TargetFields,
+  functions: Hosted,
   options: Options,
 ): Promise<Description> {
   const hasAdapter = given.adapter !== undefined || given['adapter-module'] !== undefined;
   const read = (fields: object): Promise<Description> =>
-    readDescription('use()', JSON.stringify({ name: 'test', ...fields }));
+    readDescription('use()', JSON.stringify({ name: 'test', ...fields }), [functions]);
   const own = {
     ...(hasAdapter && { steady: undefined, claims: { 'no-lost-writes': true, convergence: true } }),
     ...given,

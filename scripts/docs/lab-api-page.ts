@@ -9,8 +9,9 @@ const SECTIONS = {
   'The lab': 'api/lab.ts',
   Checks: 'api/checks.ts',
   Matchers: 'api/jest.ts',
+  'Workloads, checks and faults': 'workloads/custom/types.ts',
   Data: 'api/types.ts',
-  'Adapter modules': 'targets/adapter-types.ts',
+  'Adapter modules': 'workloads/adapter/adapter-types.ts',
 };
 const LAST_DOCSTRING = /(\/\*\*(?:(?!\*\/)[^])*\*\/\n *)?$/;
 

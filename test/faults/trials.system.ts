@@ -2,7 +2,8 @@
  * Every variant of every fault takes effect and heals, in both real backends, while
  * clients write. `heal` throws unless both are proven. What the doctor calls unsupported here is skipped.
  */
-import { Lab, lattice } from 'aethel-chaos';
+import { Lab } from 'aethel-chaos';
+import { lattice } from 'aethel-chaos/lattice';
 import { connectEngine, removeRun } from '../../chaos/backends/docker/engine.ts';
 import { ensureFaultsImage } from '../../chaos/backends/docker/image.ts';
 import { diagnoseContainers } from '../../chaos/backends/docker/diagnosis.ts';

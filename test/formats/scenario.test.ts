@@ -4,7 +4,7 @@ import { LATTICE_SCHEMA } from '../../chaos/lattice/schema.ts';
 import { readOwnScenario } from '../../chaos/lattice/scenarios/index.ts';
 import type { Order } from '../../chaos/core/run/results.ts';
 import { readOrder } from '../../chaos/core/run/run-directory.ts';
-import { dialectOf } from '../../chaos/compose/dialect.ts';
+import { schemaOf } from '../../chaos/compose/schema.ts';
 import { readGate } from '../../chaos/compose/scenarios.ts';
 import { readDescription } from '../../chaos/compose/target.ts';
 import { fixture, frozen } from './fixtures.ts';
@@ -33,7 +33,7 @@ it('makes the gate of 1.0 from the target and its experiment', async () => {
   const gate = readGate(target).map(({ scenario, nodes = null, breaks }) => ({
     name: scenario.name,
     breaks,
-    ...scenario.schedule({ ...OPTIONS, layout: dialectOf(target).layout(nodes) }),
+    ...scenario.schedule({ ...OPTIONS, layout: schemaOf(target).layout(nodes) }),
   }));
   expect(gate).toMatchObject(frozen('experiment.json'));
 });

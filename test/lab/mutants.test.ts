@@ -18,8 +18,8 @@ describe('the mutants', () => {
     const checker = checkers.find(({ name }) => name === mutant.caughtBy);
     expect(checker).toBeDefined();
     const promises = mutant.caughtBy === 'limits' ? ['P2'] : [null, ...(checker?.promises ?? [])];
-    // `lost-writes` tests P9 in every run with a restart.
-    expect([...promises, ...(mutant.caughtBy === 'lost-writes' ? ['P9'] : [])]).toContain(mutant.promise);
+    // `no-lost-writes` tests P9 in every run with a restart.
+    expect([...promises, ...(mutant.caughtBy === 'no-lost-writes' ? ['P9'] : [])]).toContain(mutant.promise);
   });
 
   it('break every promise, and have unique names', () => {

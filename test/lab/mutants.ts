@@ -36,7 +36,7 @@ export const MUTANTS: readonly Mutant[] = [
     promise: 'P1',
     edits: [dropsAcknowledged],
     scenario: 'node-kill',
-    caughtBy: 'lost-writes',
+    caughtBy: 'no-lost-writes',
   },
   {
     name: 'acknowledges before the disk has it',
@@ -50,7 +50,7 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'node-kill',
-    caughtBy: 'lost-writes',
+    caughtBy: 'no-lost-writes',
   },
   {
     name: 'loses its newest records when it starts again',
@@ -65,14 +65,14 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'node-kill',
-    caughtBy: 'lost-writes',
+    caughtBy: 'no-lost-writes',
   },
   {
     name: 'never flushes its disk',
     promise: 'P1',
     edits: [{ point: 'flush-store', code: (it) => `${it} noSync: true,` }],
     scenario: 'power-loss',
-    caughtBy: 'lost-writes',
+    caughtBy: 'no-lost-writes',
     backend: 'containers',
   },
   {
@@ -235,7 +235,7 @@ export const MUTANTS: readonly Mutant[] = [
       },
     ],
     scenario: 'restarts',
-    caughtBy: 'lost-writes',
+    caughtBy: 'no-lost-writes',
     backend: 'processes',
   },
   {

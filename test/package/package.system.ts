@@ -148,7 +148,7 @@ describe('the release', () => {
 });
 
 it.concurrent.each([
-  ['jest with CommonJS', `jest --maxWorkers 2 cjs/crash cjs/containers`, 2],
+  ['jest with CommonJS', `jest --maxWorkers 2 cjs/crash cjs/containers cjs/own`, 3],
   [
     'jest with ES modules',
     `NODE_OPTIONS=--experimental-vm-modules jest --maxWorkers 2 esm/crash esm/containers`,

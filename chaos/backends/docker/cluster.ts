@@ -137,7 +137,8 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       const args = ['-p', this.project, ...files.flatMap((file) => ['-f', file])];
       const flags = ['--no-build', ...Object.entries(scale).flatMap((one) => ['--scale', one.join('=')])];
       // Compose labels an image with the name of its project. With the run's name, each run would leave a new image.
-      if (builds) await compose([...args.with(1, BUILD_PROJECT), 'build'], { env, ...(signal && { signal }) });
+      if (builds)
+        await compose([...args.with(1, BUILD_PROJECT), 'build'], { env, ...(signal && { signal }) });
       // Not abortable: the engine would go on creating containers after an interrupt, and the clean-up would miss them.
       await compose([...args, 'up', '--no-start', '--quiet-pull', ...flags], { env });
       await this.#find({ hasUnlisted: true });

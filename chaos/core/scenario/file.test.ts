@@ -25,7 +25,7 @@ describe('a scenario file', () => {
       { at: 1_500, holdMs: 3_000, spec: { kind: 'freeze', nodes: [expect.any(String)] } },
     ]);
     expect(checkersOf(LATTICE_SCHEMA, scenario).map(({ name }) => name)).toEqual(
-      expect.arrayContaining(['lost-writes', 'availability', 'budgets', 'conflicts-surfaced']),
+      expect.arrayContaining(['no-lost-writes', 'availability', 'budgets', 'conflicts-surfaced']),
     );
   });
 
@@ -100,12 +100,12 @@ describe('a scenario file', () => {
 
   it('switches a checker off only with a reason', () => {
     const mild = 'name: mild\nsteps: [{ kill: first }]\n';
-    expect(() => read(`${mild}claims: { lost-writes: false }`)).toThrow(/:3: claims: Unrecognized key/);
-    expect(() => read(`${mild}except: { lost-writes: '' }`)).toThrow(/:3: except.lost-writes/);
+    expect(() => read(`${mild}claims: { no-lost-writes: false }`)).toThrow(/:3: claims: Unrecognized key/);
+    expect(() => read(`${mild}except: { no-lost-writes: '' }`)).toThrow(/:3: except.no-lost-writes/);
     expect(() => read(`${mild}except: { stays-up: it crashes }`)).toThrow(/:3: except: Unrecognized key/);
-    const scenario = read(`${mild}except: { lost-writes: the disk is lost }`);
-    expect(scenario.exceptions).toEqual({ 'lost-writes': 'the disk is lost' });
-    expect(checkersOf(LATTICE_SCHEMA, scenario).map(({ name }) => name)).not.toContain('lost-writes');
+    const scenario = read(`${mild}except: { no-lost-writes: the disk is lost }`);
+    expect(scenario.exceptions).toEqual({ 'no-lost-writes': 'the disk is lost' });
+    expect(checkersOf(LATTICE_SCHEMA, scenario).map(({ name }) => name)).not.toContain('no-lost-writes');
   });
 
   it('cannot take the name of one of ours', () => {

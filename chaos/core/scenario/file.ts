@@ -90,6 +90,13 @@ export function propertiesOf(statements: readonly Stated[]): Properties {
   return { claims: Object.fromEntries(claims), exceptions: Object.fromEntries(exceptions) };
 }
 
+/** What the workloads claim unless it is withdrawn. */
+export function defaultsOf({ workloads }: Pick<TargetSchema, 'workloads'>): Stated {
+  return {
+    claims: Object.fromEntries(workloads.flatMap(({ defaultClaims = {} }) => Object.entries(defaultClaims))),
+  };
+}
+
 /** The fields of `claims`. */
 export function claimsOf({ workloads }: Pick<TargetSchema, 'workloads'>): NonNullable<Workload['claims']> {
   return Object.fromEntries(workloads.flatMap(({ claims = {} }) => Object.entries(claims)));

@@ -113,5 +113,8 @@ export const Duration = z
   })
   .refine((ms) => ms >= 0 && ms <= DURATION_MAX_MS, 'must be a time like 250ms, 5s or 2m, at most 10m');
 
+/** The value of a claim with a time limit. `false` withdraws the claim. */
+export const Budget = z.union([z.literal(false), Duration]).optional();
+
 /** The name of a target, an experiment, a port or a variable. It is safe to use in file and image names. */
 export const Name = z.string().regex(/^[a-z0-9][a-z0-9-]{0,39}$/, 'must be 1 to 40 of a-z, 0-9 and -');

@@ -26,3 +26,23 @@ export async function poll<T>(ask: () => Promise<T | null>, options: PollOptions
     await time.wait(options.everyMs, options.signal);
   }
 }
+
+/** Asks until nothing is wrong. @returns what was still wrong when the budget was spent; null: nothing */
+export async function pollProblem(
+  ask: () => Promise<string | null>,
+  options: PollOptions,
+): Promise<string | null> {
+  let problem: string | null = null;
+  await poll(async () => (problem = await ask()) === null || null, options);
+  return problem;
+}
+
+/** Rejects when the signal aborts, even if the work ignores the signal. */
+export async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
+  const { promise, resolve, reject } = Promise.withResolvers<T>();
+  const giveUp = (): void => reject(signal.reason);
+  signal.addEventListener('abort', giveUp);
+  if (signal.aborted) giveUp();
+  work.then(resolve, reject);
+  return promise.finally(() => signal.removeEventListener('abort', giveUp));
+}

@@ -61,13 +61,18 @@ export class Secrets {
       for (let start = 0; start + length <= text.length; start += 1) {
         const part = text.slice(start, start + length);
         if (parts.has(part))
-          spans.push({ start, end: start + length, isSecret: !this.#names.some((name) => name.includes(part)) });
+          spans.push({
+            start,
+            end: start + length,
+            isSecret: !this.#names.some((name) => name.includes(part)),
+          });
       }
     const joined: typeof spans = [];
     for (const span of spans.sort((a, b) => a.start - b.start)) {
       const last = joined.at(-1);
       if (last === undefined || span.start > last.end) joined.push(span);
-      else Object.assign(last, { end: Math.max(last.end, span.end), isSecret: last.isSecret || span.isSecret });
+      else
+        Object.assign(last, { end: Math.max(last.end, span.end), isSecret: last.isSecret || span.isSecret });
     }
     let shown = '';
     let hiddenTo = 0;

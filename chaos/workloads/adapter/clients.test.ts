@@ -8,10 +8,13 @@ import { poll } from '../../core/util/poll.ts';
 import { seeded } from '../../core/util/seeded.ts';
 import type { Adapter } from './adapter-types.ts';
 import { adapterOf, Operations } from '../../compose/adapter.ts';
-import { Clients } from './clients.ts';
+import { AdapterClients } from './clients.ts';
 import type { Server } from './clients.ts';
 import type { Readback } from './adapter-lines.ts';
 import { History } from '../../core/history/history.ts';
+import { factsOf } from '../../core/fault-kind.ts';
+import { FAULT } from '../../core/history/events.ts';
+import { BUILT_IN_FAULTS } from '../../faults/index.ts';
 import { Secrets } from '../../core/util/secrets.ts';
 import { checked } from '../../../test/support/lab/adapter-history.ts';
 import { ask, Probe } from '../../compose/probe.ts';
@@ -29,6 +32,7 @@ const CLAIMS = {
   linearizable: true,
   convergence: true,
 } as const;
+const READS = { linearizable: true, 'no-stale-reads': true, 'monotonic-reads': true } as const;
 const NEVER = new AbortController().signal;
 
 type Manner = 'honest' | 'answers from a cache' | 'acknowledges and forgets' | 'stores and hangs up';
@@ -70,21 +74,20 @@ function storeOf(values: Map<string, string>, manner: Manner): http.Server {
 }
 
 /** Running clients, and the history that they write. */
-function started(adapter: Adapter, servers: readonly Server[], everyMs: number) {
+function started(adapter: Adapter, servers: readonly Server[], everyMs: number, seed = 1) {
   const lines: (Op | Readback)[] = [];
   const history = new History(null);
   history.listen((op) => lines.push(op));
-  const clients = new Clients({
-    target: { adapter, clients: { port: 'any', every: everyMs, timeout: 20_000 } },
+  const clients = new AdapterClients({
+    target: { adapter, clients: { every: everyMs, timeout: 20_000 } },
     servers,
     variables: {},
-    random: seeded(1),
+    random: seeded(seed),
     history,
     secrets: new Secrets(),
-    ended: () => undefined,
   });
   clients.start();
-  return { clients, lines };
+  return { clients, lines, history };
 }
 
 async function brokenBy(manner: Manner): Promise<readonly string[]> {
@@ -166,6 +169,48 @@ describe('a single node', () => {
   });
 });
 
+describe('a node that forgets everything when it is killed', () => {
+  it('is caught by each claim about reads, whichever request comes first', async () => {
+    const verdicts = Array.from({ length: 30 }, async (_, seed) => {
+      const [values, node] = [new Map<string, string>(), { name: 'a', isUp: true } as Server];
+      const store: Adapter = {
+        read: ({ key }) => tick(values.get(key) ?? null),
+        write: ({ key }, value) => tick(values.set(key, value).has(key)),
+      };
+      const { clients, lines, history } = started(store, [node], 2, seed);
+      const untilLines = (count: number) =>
+        poll(async () => lines.length > count || null, { everyMs: 5, budgetMs: 25_000 });
+      await untilLines(400);
+      clients.expectFault(['a']);
+      values.clear();
+      const facts = factsOf(BUILT_IN_FAULTS, { kind: 'kill', nodes: ['a'] }, ['a']);
+      history.add(FAULT.op({ id: 0, phase: 'lifted', ...facts }));
+      await untilLines(800);
+      await clients.stop();
+      // Without the final reads of the new keys, which would catch it by themselves.
+      return checked(READS, lines)
+        .filter(({ checker }) => checker in READS)
+        .map(({ verdict }) => verdict);
+    });
+    expect(new Set((await Promise.all(verdicts)).flat())).toEqual(new Set(['fail']));
+  });
+});
+
+it.each([
+  ['overwrites', true, null],
+  ['ignores a second write', false, 'a key keeps its first value, even before any fault'],
+])('a store that %s is known before any fault', async (_what, overwrites, problem) => {
+  const values = new Map<string, string>();
+  const store: Adapter = {
+    read: async ({ key }) => values.get(key) ?? null,
+    write: async ({ key }, value) => (values.has(key) && !overwrites) || values.set(key, value).has(key),
+  };
+  const { clients } = started(store, [{ name: 'a', isUp: true } as Server], 1);
+  await poll(async () => clients.whyNotServed() === null || null, { everyMs: 5, budgetMs: 20_000 });
+  await clients.stop();
+  expect(await clients.whyNoOverwrite(store)).toBe(problem);
+});
+
 describe('the final reads', () => {
   type Ending = (key: string, value: string | null, node: string) => string | null;
 
@@ -208,8 +253,13 @@ describe('the final reads', () => {
   it('wait for registers that no node shows', async () => {
     expect(await endedWith((key, value) => (key.startsWith('key') ? value : null))).toEqual({
       isSettled: false,
-      broken: ['no-lost-writes'],
+      broken: ['no-lost-writes', 'no-stale-reads', 'linearizable'],
     });
+  });
+
+  it('count as reads of the new keys', async () => {
+    const { broken } = await endedWith((key, value) => (key.startsWith('key') ? null : value));
+    expect(broken).toEqual(['no-lost-writes', 'no-stale-reads', 'linearizable']);
   });
 });
 

@@ -13,31 +13,31 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { errorMessage } from '../../core/util/error-message.ts';
 import type { Adapter, Asked, Call } from './adapter-types.ts';
-import { COMMON_ACCOUNT, isRead, MISMATCH } from './adapter-lines.ts';
+import { COMMON_ACCOUNT, isRead, isService, MISMATCH } from './adapter-lines.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
 import type { History } from '../../core/history/history.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
-import { mapValues } from '../../compose/project.ts';
 import { unkeptRegisters } from './finals.ts';
-import { ask, isOk, untilAborted } from '../../compose/probe.ts';
-import { Serving } from '../serving.ts';
-import type { Description } from '../../compose/target.ts';
-import type { Variables } from '../../compose/template.ts';
+import { untilAborted } from '../../core/util/poll.ts';
+import { FAULT } from '../../core/history/events.ts';
 
 export interface Server extends Asked {
   readonly isUp: boolean;
 }
 
 export interface ClientsModules {
-  readonly target: Pick<Description, 'adapter' | 'steady' | 'clients'>;
+  readonly target: {
+    readonly adapter: Adapter | null;
+    readonly clients: { readonly every: number; readonly timeout: number };
+  };
+  /** Asks the steady probe. @returns the class of its status, like `2xx`, if it has one. Rejects unless it is ok */
+  readonly probe?: (call: Call) => Promise<string | null>;
   readonly servers: readonly Server[];
-  readonly variables: Variables;
+  readonly variables: Call['variables'];
   /** in [0, 1) */
   readonly random: () => number;
   readonly history: History;
   readonly secrets: Secrets;
-  /** gets each operation as the history has it, but not redacted */
-  readonly ended: (operation: Operation) => void;
 }
 
 /** Few, so that different clients contend for them. */
@@ -57,26 +57,50 @@ const VALUES_MAX = 2_000;
 /** Final reads ask what a node has, not how fast it is. They come in a burst, which a busy machine answers slowly. */
 const FINAL_TIMEOUT_MS = 10_000;
 
+/** So many requests to a node show what it serves. */
+const KNOWN_AFTER = 5;
+
 const Balances = z.record(z.string().max(100), z.int()).refine((all) => Object.keys(all).length <= 100);
 
 type Asking = Pick<Operation, 'f' | 'key' | 'value' | 'from'>;
 type Answer = Pick<Operation, 'outcome'> &
   Partial<Pick<Operation, 'value' | 'balances' | 'isMismatch' | 'reason'>>;
 
-export class Clients {
-  readonly serving = new Serving();
+export class AdapterClients {
   readonly #modules: ClientsModules;
   /** every `add` and `update`. Each writes the name of its key as the value, and is the last write of this key */
   readonly #lastWrites: Operation[] = [];
   readonly #onRegisters: Operation[] = [];
   /** by register: the last few values that any client has seen, the newest first */
   readonly #seen = new Map<string, readonly string[]>();
+  /** by node: its last few new keys or probes before the first fault */
+  readonly #early = new Map<string, readonly Operation[]>();
+  /** by kind of request: when its newest success began */
+  readonly #succeededAt = new Map<Operation['f'], number>();
+  /** by node: since when it may have lost its registers */
+  readonly #disturbedAt = new Map<string, number>();
+  /** by node and register: when its newest successful read began */
+  readonly #readAt = new Map<string, number>();
+  /** null: there has been no fault yet */
+  #healedAt: number | null = null;
+  /** the last node that has acknowledged a write or answered a probe */
+  #served: Server | undefined;
+  #lastError = 'all are refused';
   #loops: readonly Promise<void>[] = [];
   #isRunning = false;
+  #isTried = false;
   #count = 0;
 
   constructor(modules: ClientsModules) {
     this.#modules = modules;
+    const { history, servers } = modules;
+    history.listen((op) => {
+      if (!FAULT.is(op)) return;
+      const isLifted = op.value.phase === 'lifted';
+      if (isLifted) this.#healedAt = Math.max(this.#healedAt ?? 0, op.time);
+      for (const node of isLifted ? servers.map(({ name }) => name) : op.value.nodes)
+        this.#disturbedAt.set(node, history.now());
+    });
   }
 
   start({ hasBank = false } = {}): void {
@@ -94,6 +118,33 @@ export class Clients {
         ...(hasBank ? [this.#contend(node, () => this.#useBank(node, adapter, account))] : []),
       ];
     });
+  }
+
+  /** @returns null once a request has succeeded, and each node was asked often enough to know what it serves */
+  whyNotServed(): string | null {
+    const isKnown = this.#modules.servers.every(({ name }) => this.#early.get(name)?.length === KNOWN_AFTER);
+    return isKnown && this.#served !== undefined ? null : this.#lastError;
+  }
+
+  /** Writes one key twice, outside the history. @returns null unless its first value stays; checkers judge the rest */
+  async whyNoOverwrite(adapter: Adapter): Promise<string | null> {
+    const shown = await this.#call(this.#served as Server, 'key-0', async (call) => {
+      if (!this.#isTried && !(this.#isTried = await adapter.write(call, 'v0'))) return null;
+      await adapter.write(call, 'key-0').catch(() => false);
+      return adapter.read(call);
+    }).catch(() => null);
+    return shown === 'v0' ? 'a key keeps its first value, even before any fault' : null;
+  }
+
+  /** @returns null once each kind of request that was tried has succeeded after the last fault */
+  whyNoLateSuccess(): string | null {
+    return [...this.#succeededAt].find(([, at]) => at < (this.#healedAt ?? -Infinity))?.[0] ?? null;
+  }
+
+  /** These nodes may restart before the history has the fault. Until then, their registers are only read. */
+  expectFault(nodes: readonly string[]): void {
+    this.#healedAt ??= -Infinity;
+    for (const node of nodes) this.#disturbedAt.set(node, Infinity);
   }
 
   /** Resolves when every request has ended. */
@@ -132,7 +183,8 @@ export class Clients {
       }
     };
     await Promise.all(Array.from({ length: READERS }, reader));
-    const values = await Promise.all(REGISTERS.map(read));
+    const reads = await Promise.all(REGISTERS.map((key) => this.#read(node, adapter, key, FINAL_TIMEOUT_MS)));
+    const values = reads.map(({ outcome, value }) => (outcome === 'ok' ? value : undefined));
     const registers = values.includes(undefined)
       ? null
       : Object.fromEntries(REGISTERS.map((key, i) => [key, values[i]?.slice(0, 1_000) ?? null]));
@@ -143,7 +195,10 @@ export class Clients {
   redacted(final: Readback): Readback {
     const { secrets } = this.#modules;
     const registers =
-      final.registers && mapValues(final.registers, (value) => value && secrets.aliasOf(value));
+      final.registers &&
+      Object.fromEntries(
+        Object.entries(final.registers).map(([key, value]) => [key, value && secrets.aliasOf(value)]),
+      );
     return { ...final, registers };
   }
 
@@ -230,14 +285,26 @@ export class Clients {
     const [lot, from, value] = [random(), seen.at(random() < OLD_SHARE ? -1 : 0), `v${this.#next()}`];
     const cas = adapter.cas?.bind(adapter);
     let done: Operation;
-    if (lot < READ_SHARE)
-      done = await this.#perform(node, { f: 'read', key, value: null }, (call) => adapter.read(call));
+    // After a fault, a write would cover up what the node has lost.
+    const isUnread = (this.#readAt.get(`${node.name} ${key}`) ?? 0) < (this.#disturbedAt.get(node.name) ?? 0);
+    if (lot < READ_SHARE || isUnread) done = await this.#read(node, adapter, key);
     else if (lot < READ_SHARE + CAS_SHARE && cas !== undefined && from !== undefined)
       done = await this.#perform(node, { f: 'cas', key, from, value }, (call) => cas(call, from, value));
     else done = await this.#perform(node, { f: 'write', key, value }, (call) => adapter.write(call, value));
     this.#onRegisters.push(done);
     if (done.outcome === 'ok' && done.value !== null)
       this.#seen.set(key, [...new Set([done.value, ...(this.#seen.get(key) ?? [])])].slice(0, 2 * RIVALS));
+    return done;
+  }
+
+  async #read(node: Server, adapter: Adapter, key: string, leastMs = 0): Promise<Operation> {
+    const done = await this.#perform(
+      node,
+      { f: 'read', key, value: null },
+      (call) => adapter.read(call),
+      leastMs,
+    );
+    if (done.outcome === 'ok') this.#readAt.set(`${node.name} ${key}`, done.invokedAt);
     return done;
   }
 
@@ -252,22 +319,25 @@ export class Clients {
   }
 
   #probe(node: Server): Promise<Operation> {
-    const { steady = {} } = this.#modules.target;
-    return this.#perform(node, { f: 'probe', key: '', value: null }, async ({ variables, signal }) => {
-      const answer = await ask(node, steady, variables, signal);
-      if (!isOk(steady, answer)) throw new Error(answer);
-      const value = steady.http === undefined ? null : `${answer[0]}xx`;
-      if (this.serving.isUnlikeBefore({ f: 'probe', value })) throw new Error(`unlike before: ${answer}`);
-      return value;
+    return this.#perform(node, { f: 'probe', key: '', value: null }, async (call) => {
+      const value = (await this.#modules.probe?.(call)) ?? null;
+      const isUsual = (one: Operation): boolean => one.outcome === 'ok' && one.value === value;
+      if (this.#healedAt === null || [...this.#early.values()].flat().some(isUsual)) return value;
+      throw new Error(`unlike before: ${value}`);
     });
   }
 
-  async #perform(node: Server, asking: Asking, work: (call: Call) => Promise<unknown>): Promise<Operation> {
-    const { history, secrets, ended } = this.#modules;
+  async #perform(
+    node: Server,
+    asking: Asking,
+    work: (call: Call) => Promise<unknown>,
+    leastMs = 0,
+  ): Promise<Operation> {
+    const { history, secrets } = this.#modules;
     const { f, ...input } = asking;
     const value = { ...input, from: input.from && secrets.aliasOf(input.from) };
     const { invokedAt, complete } = history.invoke({ f: `adapter.${f}`, value, node: node.name });
-    const result: Answer = await this.#call(node, asking.key, work).then(
+    const result: Answer = await this.#call(node, asking.key, work, leastMs).then(
       (answer) => resultOf(asking, answer),
       (error: unknown) => ({
         // Reads and probes change nothing, so an unanswered one counts as failed.
@@ -281,8 +351,11 @@ export class Clients {
         ? complete(outcome, { value: read && secrets.aliasOf(read), balances })
         : complete(outcome, null, secrets.redact(reason));
     const operation = { ...asking, node: node.name, invokedAt, endedAt, ...result };
-    this.serving.take(operation);
-    ended(operation);
+    this.#succeededAt.set(f, Math.max(this.#succeededAt.get(f) ?? -1, outcome === 'ok' ? invokedAt : -1));
+    if (result.reason !== undefined) this.#lastError = `${node.name}: ${result.reason}`;
+    if (isService(operation)) this.#served = node;
+    if (this.#healedAt === null && (f === 'add' || f === 'probe'))
+      this.#early.set(node.name, [...(this.#early.get(node.name) ?? []), operation].slice(-KNOWN_AFTER));
     return operation;
   }
 

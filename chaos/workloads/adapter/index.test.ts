@@ -77,6 +77,8 @@ it('passes every claim of an honest history', () => {
   expect(not('pass', honest({}))).toEqual({});
 });
 
+/** A final read that misses an acknowledged key is a stale read. */
+const UNREAD = { 'no-stale-reads': 'fail', linearizable: 'fail' } as const;
 const WITHOUT_FIRST = { shown: KEYS.slice(1), missing: KEYS.slice(0, 1) };
 const STALE = { 'no-stale-reads': 'fail', linearizable: 'fail' };
 
@@ -84,9 +86,13 @@ it.each([
   [
     'a key that no node has',
     { finals: [final('a', WITHOUT_FIRST), final('b', WITHOUT_FIRST)] },
-    { 'no-lost-writes': 'fail' },
+    { 'no-lost-writes': 'fail', ...UNREAD },
   ],
-  ['a key that one node lacks', { finals: [final('a'), final('b', WITHOUT_FIRST)] }, { convergence: 'fail' }],
+  [
+    'a key that one node lacks',
+    { finals: [final('a'), final('b', WITHOUT_FIRST)] },
+    { convergence: 'fail', ...UNREAD },
+  ],
   [
     'registers that differ',
     { finals: [final('a'), final('b', { registers: { r: 'v1' } })] },
@@ -95,7 +101,7 @@ it.each([
   [
     'a key that one node lacks and the other does not tell of',
     { finals: [final('a', { shown: KEYS.slice(1) }), final('b', WITHOUT_FIRST)] },
-    { 'no-lost-writes': 'unknown', convergence: 'unknown' },
+    { 'no-lost-writes': 'unknown', convergence: 'unknown', ...UNREAD },
   ],
   ['no final reads', { finals: [] }, { 'no-lost-writes': 'unknown', convergence: 'unknown' }],
   ['a stale read on another node', { more: [operation('read', 'r', 'v3', 460, { node: 'b' })] }, STALE],
@@ -160,9 +166,9 @@ describe('the final value of a key', () => {
   const LOST = { 'no-lost-writes': 'fail' };
 
   it.each([
-    ['wrong and missing', wrong('x'), WITHOUT_FIRST, { ...LOST, convergence: 'fail' }],
-    ['wrong in two ways', wrong('x'), wrong('y'), { ...LOST, convergence: 'fail' }],
-    ['wrong in the same way', wrong('x'), wrong('x'), LOST],
+    ['wrong and missing', wrong('x'), WITHOUT_FIRST, { ...LOST, ...UNREAD, convergence: 'fail' }],
+    ['wrong in two ways', wrong('x'), wrong('y'), { ...LOST, ...UNREAD, convergence: 'fail' }],
+    ['wrong in the same way', wrong('x'), wrong('x'), { ...LOST, ...UNREAD }],
     ['gone from a register', holding(null), holding(null), LOST],
     ['one that nobody wrote', holding('x'), holding('x'), LOST],
     ['one that its writer has replaced', holding('v18'), holding('v18'), LOST],

@@ -1,7 +1,5 @@
 /** The checkers of a target file, by the names of its claims. */
 import type { Operation } from './adapter-lines.ts';
-import { budgetOf } from '../../core/history/properties.ts';
-import type { Claims } from '../../core/history/properties.ts';
 import { sometimes } from '../../core/checker.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
 import { outcomeLane } from '../../core/lane.ts';
@@ -11,7 +9,6 @@ import { convergence, noLostWrites } from './finals.ts';
 import { observing } from './observed.ts';
 import type { Observed } from './observed.ts';
 import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
-import { availability, recovery } from './times.ts';
 
 /** Other kinds of call fail by design, such as a swap. */
 export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(outcomeLane);
@@ -47,16 +44,6 @@ export const OF_DATA: readonly Checker[] = [
   { name: 'convergence', claim: 'all nodes end with the same data', begin: observing(convergence) },
   ...OF_BANK,
 ];
-
-/** `recovery` judges every run; its claim only adds a budget. */
-export function adapterCheckersOf(claims: Claims): readonly Checker[] {
-  const outageMs = budgetOf(claims, 'availability');
-  return [
-    ...OF_DATA.filter(({ name }) => name in claims),
-    ...(outageMs === null ? [] : [availability(outageMs)]),
-    recovery(budgetOf(claims, 'recovery')),
-  ];
-}
 
 /** @param kinds each must succeed after the last fault */
 function ofReads(

@@ -16,7 +16,7 @@ const READS_MIN = 10;
 export function linearizable(observed: Observed): Finding {
   const registers = registersOf(observed);
   const decisions = registers.map((register) => ({ key: register.key, decision: decide(register.all) }));
-  const violations = decisions.flatMap(({ key, decision }) => {
+  const violations: Violation[] = decisions.flatMap(({ key, decision }) => {
     if (decision.is !== 'impossible') return [];
     const { f, value, node, isMismatch } = decision.stuck;
     const held = shown(decision.value);
@@ -30,6 +30,7 @@ export function linearizable(observed: Observed): Finding {
       decision.stuck,
     );
   });
+  violations.push(...unreadKeys(observed));
   const open = decisions.find(({ decision }) => decision.is === 'undecided');
   if (violations.length === 0 && open !== undefined)
     return unknown(`${open.key}: no decision after ${open.decision.states} states`);
@@ -40,6 +41,23 @@ export function linearizable(observed: Observed): Finding {
     enoughReads(registers),
     [registers.some(({ all }) => overlap(all)), 'no write overlapped another operation'],
     [!hasSwaps || registers.some(hasRightRefusal), 'no cas of an old value was refused'],
+  );
+}
+
+/** The final reads are reads too. They begin after all writes, so each must show the last one that was acknowledged. */
+function unreadKeys({ operations, finals }: Observed): readonly Violation[] {
+  const lastWrites = operations.filter(
+    ({ f, outcome }) => (f === 'add' || f === 'update') && outcome === 'ok',
+  );
+  const acknowledged = new Set(lastWrites.map(({ key }) => key));
+  return finals.flatMap(({ missing, node, at }) =>
+    missing
+      .filter((key) => acknowledged.has(key))
+      .map((key) => ({
+        what: `in the end, ${node} does not show the acknowledged write of ${key}`,
+        at,
+        node,
+      })),
   );
 }
 
@@ -74,7 +92,10 @@ export function noStaleReads(observed: Observed): Finding {
       return violation(`${showed}, although ${shown(newer.value)} was acknowledged ${ms} ms before`, read);
     });
   });
-  return sometimes(judged(violations, `${readsOf(registers)} reads with a value`), enoughReads(registers));
+  return sometimes(
+    judged([...violations, ...unreadKeys(observed)], `${readsOf(registers)} reads with a value`),
+    enoughReads(registers),
+  );
 }
 
 /** One node's client never reads an older write after a newer one. A read that cannot be judged prevents a pass. */

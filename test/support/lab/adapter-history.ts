@@ -1,5 +1,5 @@
 /** Histories of a target file's clients, for tests of its checkers. */
-import { adapterCheckersOf } from '../../../chaos/workloads/adapter/index.ts';
+import { ANY_TARGET } from '../../../chaos/compose/schema.ts';
 import type { CheckResult } from '../../../chaos/core/checker.ts';
 import { MISMATCH, READBACK } from '../../../chaos/workloads/adapter/adapter-lines.ts';
 import { CheckerSet } from '../../../chaos/core/checker.ts';
@@ -13,7 +13,10 @@ export function checked(
   claims: Claims,
   happened: readonly (Op | Operation | Readback)[],
 ): readonly CheckResult[] {
-  const checking = new CheckerSet(adapterCheckersOf(claims), []);
+  const checking = new CheckerSet(
+    ANY_TARGET.workloads.flatMap((one) => one.checkers(claims)),
+    [],
+  );
   for (const [i, one] of happened.entries()) for (const op of opsOfAdapter(one, i)) checking.add(op);
   return checking.verdicts();
 }

@@ -1,4 +1,5 @@
 /** A target of one node that needs no container engine. */
+import { pollProblem } from '../../../chaos/core/util/poll.ts';
 import { scheduled } from '../../../chaos/core/scenario/scheduled.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
 import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts';
@@ -33,7 +34,7 @@ export function fakeTarget(beforeRead: () => void, fields: object = {}): Descrip
     'adapter-module': 'adapter.ts',
     ...fields,
   });
-  return { ...parsed, file: 'target.yml', adapter, gate: [] };
+  return { ...parsed, file: 'target.yml', adapter, gate: [], extensions: [] };
 }
 
 export function fakeCluster(target: Description, log = ''): TargetCluster {
@@ -62,6 +63,8 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     whyNotReady: async () => null,
     startPeriodMs: async () => 0,
     requireRunning: async () => undefined,
+    require: async (_what: string, whyNot: () => Promise<string | null>) =>
+      pollProblem(whyNot, { everyMs: 10, budgetMs: 20_000 }),
     flushDisks: async () => undefined,
     close: async () => ({ leftovers: [], removed: 0 }),
   } as unknown as TargetCluster;

@@ -25,7 +25,7 @@ export function sampleResults(): Results {
     ],
     checks: [
       {
-        checker: 'lost-writes',
+        checker: 'no-lost-writes',
         claim: 'no acknowledged write is lost',
         verdict: 'fail',
         detail: '1 against it; 40 acknowledged',

@@ -26,11 +26,11 @@ function findingOf(property: Property, model: StoreModel): Finding {
     judged(
       model.violations.get(property) ?? [],
       `judged: ${texts.join('; ')}`,
-      property === 'lost-writes' ? { lost: model.lostKeys.size } : {},
+      property === 'no-lost-writes' ? { lost: model.lostKeys.size } : {},
     ),
     ...counts.map(([situation, count]): Condition => [count > 0, SITUATIONS[situation]]),
     [model.unread.size === 0, `no final read of ${[...model.unread].join(', ')}`],
   );
-  const hasRestarts = property === 'lost-writes' && faults.hasRestarted(null, -Infinity, Infinity);
+  const hasRestarts = property === 'no-lost-writes' && faults.hasRestarted(null, -Infinity, Infinity);
   return hasRestarts ? { ...finding, promises: ['P1', 'P9'] } : finding;
 }

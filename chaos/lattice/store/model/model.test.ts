@@ -16,18 +16,18 @@ type Tell = (story: Story) => void;
 /** Each is told after `a` has acknowledged k = 1. Each names the only checker that fails. */
 const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   [
-    'lost-writes',
+    'no-lost-writes',
     'a node lacks a write in the end',
     (s) => (s.finish(END, { k: ['1'] }, ['a']), s.finish(END, {}, ['b'])),
   ],
-  ['lost-writes', 'an overwrite is gone', (s) => (s.write('a', 100, 'k', 2), s.finish(END, { k: ['1'] }))],
+  ['no-lost-writes', 'an overwrite is gone', (s) => (s.write('a', 100, 'k', 2), s.finish(END, { k: ['1'] }))],
   [
-    'lost-writes',
+    'no-lost-writes',
     'a write is gone after a restart, and comes back later',
     (s) => (hit(s, 'power-loss', 'a'), s.read('a', 3_000, 'k', []), s.finish(END, { k: ['1'] })),
   ],
   [
-    'lost-writes',
+    'no-lost-writes',
     'an unacknowledged write was shown, and is gone',
     (s) => (
       s.write('a', 100, 'x', 2, {}, UNKNOWN),
@@ -36,12 +36,12 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
     ),
   ],
   [
-    'lost-writes',
+    'no-lost-writes',
     'a write is gone with one disk, although another node had it',
     (s) => (s.seen('b', 100, 'k'), hit(s, 'wipe', 'a'), s.finish(END, {})),
   ],
   [
-    'lost-writes',
+    'no-lost-writes',
     'a write is gone that the restored copy had',
     (s) => (hit(s, 'backup', 'a'), hit(s, 'restore', 'a', 3_000), s.finish(END, {})),
   ],
@@ -345,7 +345,7 @@ describe('the model of the store', () => {
   it('passes only what was tried, and nothing while a node is unread', () => {
     const passed = (tell: Tell) =>
       resultsOf(tell).flatMap(({ verdict, checker }) => (verdict === 'pass' ? checker : []));
-    expect(passed((s) => s.finish(END, { k: ['1'] }))).toEqual(['lost-writes', 'no-invented-values']);
+    expect(passed((s) => s.finish(END, { k: ['1'] }))).toEqual(['no-lost-writes', 'no-invented-values']);
     expect(passed((s) => s.finish(END, { k: ['1'] }, ['a', 'b']))).toEqual([]);
   });
 });

@@ -2,7 +2,7 @@
 import type { PromiseId } from '../../promises.ts';
 
 export const PROPERTIES = {
-  'lost-writes': { claim: 'no acknowledged write is lost', promises: ['P1'], needs: ['write'] },
+  'no-lost-writes': { claim: 'no acknowledged write is lost', promises: ['P1'], needs: ['write'] },
   'write-acks': {
     claim: 'a write with w= is acknowledged only when that many members have it',
     promises: ['P1'],

@@ -370,7 +370,8 @@ function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   const { write, isPromised, invokedAt } = anomaly.evidence;
   const isMissing = anomaly.kind === 'missing';
   if (isPromised === true) return 'write-acks';
-  if (read.via !== 'final' && faults.hasRestarted(read.node, invokedAt, read.endedAt)) return 'lost-writes';
+  if (read.via !== 'final' && faults.hasRestarted(read.node, invokedAt, read.endedAt))
+    return 'no-lost-writes';
   // A value is shown beside the write that had to resolve the conflict.
   const isUnresolved = !isMissing && write.value !== null && read.values.includes(write.value);
   if (isUnresolved || (isMissing && anomaly.isConflict)) return 'conflicts-surfaced';
@@ -378,5 +379,5 @@ function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   if (read.via === 'list') return 'listing';
   if (read.via === 'watch') return 'watch';
   if (write.value === null) return 'deletes';
-  return read.via === 'final' ? 'lost-writes' : 'monotonic-reads';
+  return read.via === 'final' ? 'no-lost-writes' : 'monotonic-reads';
 }

@@ -3,7 +3,16 @@
  * `read` or `probe 2xx`. After a fault, as many nodes as before must give each service without a break. The nodes are
  * counted and not named, because a role may move: a primary that has become a replica rightly refuses writes.
  */
-import type { Operation } from './adapter/adapter-lines.ts';
+
+/** `value`: of a probe, the class of its status */
+export interface Answered {
+  readonly f: string;
+  readonly node: string;
+  readonly outcome: 'ok' | 'fail' | 'info';
+  readonly invokedAt: number;
+  readonly value?: string | null;
+  readonly reason?: string | undefined;
+}
 
 /** Before the first fault, a node that fails this many requests in a row has stopped giving a service. */
 const MISSES_MAX = 5;
@@ -11,7 +20,7 @@ const MISSES_MAX = 5;
 /** One service of one node. */
 interface Streak {
   readonly node: string;
-  readonly f: Operation['f'];
+  readonly f: string;
   readonly service: string;
   /** start times of the first and the last success since the last failure */
   from: number;
@@ -26,11 +35,10 @@ export class Serving {
   readonly #streaks: Streak[] = [];
   /** services that failed now and then even without a fault, so a failure does not break their streaks */
   readonly #flaky = new Set<string>();
-  readonly #requests = new Map<string, number>();
   /** by service: how many nodes gave it. null: no fault yet */
   #baseline: ReadonlyMap<string, number> | null = null;
 
-  take(operation: Operation): void {
+  add(operation: Answered): void {
     const {
       node,
       f,
@@ -38,9 +46,6 @@ export class Serving {
       invokedAt: at,
       reason = outcome === 'ok' ? 'another status' : 'refused',
     } = operation;
-    // A swap fails by design, and an update may be one.
-    if (f === 'cas' || f === 'update') return;
-    if (f === 'add' || f === 'probe') this.#requests.set(node, (this.#requests.get(node) ?? 0) + 1);
     const given = outcome === 'ok' ? serviceOf(operation) : null;
     const streaks = this.#streaks.filter((one) => one.node === node && one.f === f);
     if (given !== null && !streaks.some(({ service }) => service === given))
@@ -57,21 +62,11 @@ export class Serving {
     }
   }
 
-  /** Whether each of these nodes was asked often enough to know what it serves. */
-  knows(nodes: readonly string[]): boolean {
-    return nodes.every((node) => (this.#requests.get(node) ?? 0) >= MISSES_MAX);
-  }
-
   /** Call it before each fault. The first call sets the baseline. */
   fixBaseline(): void {
     const given = this.#streaks.filter(({ misses }) => misses < MISSES_MAX);
     const byService = Map.groupBy(given, ({ service }) => service);
     this.#baseline ??= new Map(Array.from(byService, ([service, streaks]) => [service, streaks.length]));
-  }
-
-  /** Whether a probe got a class of status that no node gave before the first fault. */
-  isUnlikeBefore(probe: Pick<Operation, 'f' | 'value'>): boolean {
-    return this.#baseline?.has(serviceOf(probe)) === false;
   }
 
   /** @returns since when all services are back, if they have lasted `forMs` after `since`; else what is missing */
@@ -97,6 +92,6 @@ export class Serving {
   }
 }
 
-function serviceOf({ f, value }: Pick<Operation, 'f' | 'value'>): string {
+function serviceOf({ f, value }: Answered): string {
   return f === 'probe' && value !== null ? `${f} ${value}` : f;
 }

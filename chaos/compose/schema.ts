@@ -1,14 +1,13 @@
 /** What a target file adds to the scenario format: its services, its claims and its variables. */
-import { z } from 'zod';
 import { preparationFor } from '../core/fault-kind.ts';
-import { ADAPTER_LANES, adapterCheckersOf, OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
+import { OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { TargetSchema, Layout } from '../core/scenario/scenario.ts';
-import { CLAIMS, VariableValues } from './claims.ts';
-import type { Workload } from '../core/workload.ts';
+import { VariableValues, WORKLOADS } from './claims.ts';
+import { extend } from '../workloads/custom/index.ts';
+import { adapterWorkload } from './adapter-workload.ts';
+import { recoveryWorkload } from './recovery.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import type { TargetCluster } from './cluster.ts';
-import { TargetDriver } from './driver.ts';
 import { networksOf, whyNotOnNetworks } from './networks.ts';
 import { nodeNameOf, scaled, servesClients } from './target.ts';
 import type { Description } from './target.ts';
@@ -17,36 +16,18 @@ import type { Description } from './target.ts';
 export const ANY_TARGET: TargetSchema = {
   layout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
   faults: BUILT_IN_FAULTS,
-  workloads: [workloadOf(CLAIMS)],
+  workloads: WORKLOADS,
   settings: { variables: VariableValues },
 };
 
-function workloadOf(claims: typeof CLAIMS, stableMs?: number): Workload {
-  return {
-    name: 'adapter',
-    claims,
-    checkers: adapterCheckersOf,
-    lanes: ADAPTER_LANES,
-    open: (lab, schedule) =>
-      new TargetDriver(lab, lab.cluster as TargetCluster, {
-        claims: schedule.claims,
-        secrets: lab.secrets,
-        stableMs,
-      }),
-  };
-}
-
-export function dialectOf(description: Description, stableMs?: number): TargetSchema {
+/** @param stableMs see `recoveryWorkload`. @throws BadFileError */
+export function schemaOf(description: Description, stableMs?: number): TargetSchema {
   const { name, services, variables } = description;
-  const impossible = OF_DATA.flatMap(({ name: claim }) => {
-    const problem = whyNotClaimable(claim, description);
-    return problem === null ? [] : [[claim, z.literal(false, problem).optional()] as const];
-  });
   const hasDisk = Object.values(services).some(({ disk }) => disk !== undefined);
-  return {
+  const schema: TargetSchema = {
     ...ANY_TARGET,
     layout: (nodes) => layoutOf(scaled(description, nodes)),
-    workloads: [workloadOf({ ...CLAIMS, ...Object.fromEntries(impossible) }, stableMs)],
+    workloads: [recoveryWorkload(stableMs), adapterWorkload((claim) => whyNotClaimable(claim, description))],
     settings: {
       variables: VariableValues.superRefine((given, context) => {
         for (const key of Object.keys(given).filter((one) => !Object.hasOwn(variables, one)))
@@ -58,9 +39,10 @@ export function dialectOf(description: Description, stableMs?: number): TargetSc
       if (!hasDisk && preparationFor(BUILT_IN_FAULTS, specs).disks !== undefined)
         return `no service of ${name} names its disk`;
       const [reason] = specs.flatMap((spec) => whyNotOnNetworks(spec, networks) ?? []);
-      return reason === undefined ? null : reason;
+      return reason ?? null;
     },
   };
+  return { ...schema, ...extend(schema, description.extensions) };
 }
 
 /** @returns null if the target's adapter can test this claim */

@@ -1,8 +1,9 @@
 import path from 'node:path';
 import { readOrder } from '../core/run/run-directory.ts';
 import { newDirectory } from '../../test/support/directory.ts';
-import { Lab, lattice } from './index.ts';
-import './jest.ts';
+import { Lab } from '../api/index.ts';
+import { lattice } from './api.ts';
+import '../api/jest.ts';
 
 import.meta.jest.setTimeout(120_000);
 
@@ -22,20 +23,20 @@ describe('one lab, step by step', () => {
     await expect(lab.kill('node9')).rejects.toThrow(/node9/);
     await expect(lab.inject({ kill: 'node1', for: '1s' })).rejects.toThrow(/without times/);
     await expect(lab.inject({ crash: 'node1' })).rejects.toThrow(/no restart policy/);
-    await expect(lab.node('node1')).toReachMode('P2P');
+    await expect(lab.node('node1')).toReachStatus({ sync_mode: 'P2P' });
   });
 
   it('heals overlapping faults in any order', async () => {
     const cut = await lab.partition('node1', { port: 'p2p' });
-    await expect(lab.node('node1')).toReachMode('HTTP');
+    await expect(lab.node('node1')).toReachStatus({ sync_mode: 'HTTP' });
     const [freeze, kill] = [await lab.freeze('node2'), await lab.kill('node3')];
     expect(kill.nodes).toEqual([lab.node('node3')]);
     await freeze.heal();
     await cut.heal();
-    await expect(lab.node('node1')).toReachMode('P2P');
-    expect(await lab.node('node3').mode()).toBeNull();
+    await expect(lab.node('node1')).toReachStatus({ sync_mode: 'P2P' });
+    expect(await lab.node('node3').status()).toBeNull();
     await kill.heal();
-    expect(await lab.node('node3').mode()).toBe('P2P');
+    expect(await lab.node('node3').status()).toMatchObject({ sync_mode: 'P2P' });
   });
 
   it('heals at the finish what is still in force, and takes no fault afterwards', async () => {
@@ -62,8 +63,8 @@ describe('one lab, step by step', () => {
 
 it('names the seed and the report if a node does not reach a mode', async () => {
   const lab = await processes.start();
-  await expect(expect(lab.nodes[0]).toReachMode('HTTP', 100)).rejects.toThrow(
-    /node1 did not reach HTTP within 100 ms; it reports P2P\nseed: 7\nreport: .*report\.html/,
+  await expect(expect(lab.nodes[0]).toReachStatus({ sync_mode: 'HTTP' }, 100)).rejects.toThrow(
+    /node1 did not reach .*HTTP.* within 100 ms; it reports .*P2P.*\nseed: 7\nreport: .*report\.html/,
   );
   await expect(expect(lab).toConverge()).rejects.toThrow(/no fault was injected/);
 });

@@ -1,12 +1,11 @@
-import type { Operation } from './adapter/adapter-lines.ts';
 import { Serving } from './serving.ts';
 
 /** One answer each second: the class of its status, or `-` for a failure. The fault lies between the two texts. */
 type Answers = readonly [before: string, after: string];
 
-function backAt(nodes: readonly Answers[], f: Operation['f'] = 'probe'): number | null {
+function backAt(nodes: readonly Answers[], f: string = 'probe'): number | null {
   const serving = new Serving();
-  const hear = (phase: 0 | 1): void => {
+  const play = (phase: 0 | 1): void => {
     for (const [node, answers] of nodes.entries())
       for (const [i, answer] of answers[phase].split('').entries()) {
         const at = phase === 0 ? i - 100 : i;
@@ -18,12 +17,12 @@ function backAt(nodes: readonly Answers[], f: Operation['f'] = 'probe'): number 
           invokedAt: at,
           endedAt: at,
         } as const;
-        serving.take({ ...asked, outcome, value: `${answer}xx` });
+        serving.add({ ...asked, outcome, value: `${answer}xx` });
       }
   };
-  hear(0);
+  play(0);
   serving.fixBaseline();
-  hear(1);
+  play(1);
   const back = serving.backSince(0, 5);
   return 'at' in back ? back.at : null;
 }

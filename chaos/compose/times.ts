@@ -1,17 +1,17 @@
 /** Judges how long a target did not serve, and how long it took to recover. Its own budgets apply exactly. */
-import { LONGEST_GAP, recoveryFrom, seriesOf } from '../../core/history/measures.ts';
-import { judged, sometimes } from '../../core/checker.ts';
-import type { Checker, Finding } from '../../core/checker.ts';
-import { succeededLate } from './conditions.ts';
-import { observing } from './observed.ts';
-import type { Observed } from './observed.ts';
+import { LONGEST_GAP, recoveryFrom, seriesOf } from '../core/history/measures.ts';
+import { judged, sometimes } from '../core/checker.ts';
+import type { Checker, Finding } from '../core/checker.ts';
+import { succeededLate } from '../workloads/adapter/conditions.ts';
+import { observing } from '../workloads/adapter/observed.ts';
+import type { Observed } from '../workloads/adapter/observed.ts';
 
 export function availability(budgetMs: number): Checker {
   const begin = observing((observed) => withinBudget(observed, LONGEST_GAP, budgetMs));
   return { name: 'availability', claim: 'no outage is longer than its budget', begin };
 }
 
-/** After each fault, all nodes serve as before. @param budgetMs null: within the driver's limit */
+/** After each fault, all nodes serve as before. @param budgetMs null: within the lab's limit */
 export function recovery(budgetMs: number | null): Checker {
   const begin = observing((observed) => {
     const finding = withinBudget(observed, recoveryFrom(0), budgetMs ?? Infinity);

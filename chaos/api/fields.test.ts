@@ -1,0 +1,32 @@
+import { merged } from './fields.ts';
+import { Lab } from './index.ts';
+
+const FIRST = {
+  services: { web: { ports: { http: 80 } }, db: {} },
+  clients: { port: 'http' },
+  env: { A: '1', B: '1' },
+  claims: { recovery: '10s' },
+  steady: { http: 'GET /orders', ok: '^200' },
+} as const;
+
+it('keeps what a second use does not name', () => {
+  const second = { services: { web: { replicas: 2 } }, env: { B: '2' }, steady: { http: 'GET /' } };
+  expect(merged(FIRST, second)).toEqual({
+    ...FIRST,
+    services: { web: { ports: { http: 80 }, replicas: 2 }, db: {} },
+    env: { A: '1', B: '2' },
+    steady: { http: 'GET /' },
+  });
+});
+
+it('lets an adapter replace the steady probe', () => {
+  expect(merged(FIRST, { 'adapter-module': 'a.ts' })).toEqual({
+    ...FIRST,
+    steady: undefined,
+    'adapter-module': 'a.ts',
+  });
+});
+
+it('refuses fields together with a plug-in', () => {
+  expect(() => Lab.compose('compose.yml').use(FIRST).use({ plugin: 'file:///a.ts' })).toThrow(TypeError);
+});

@@ -1,0 +1,88 @@
+/** The workload of a target's adapter, or of its steady probe: from the first success to the final reads. */
+import { z } from 'zod';
+import { NotSteadyError } from '../core/lab.ts';
+import type { Lab } from '../core/lab.ts';
+import { pollProblem } from '../core/util/poll.ts';
+import type { Clients, Workload } from '../core/workload.ts';
+import { READBACK } from '../workloads/adapter/adapter-lines.ts';
+import type { Readback } from '../workloads/adapter/adapter-lines.ts';
+import { AdapterClients } from '../workloads/adapter/clients.ts';
+import { ADAPTER_LANES, OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
+import type { TargetCluster } from './cluster.ts';
+import { ask, isOk } from './probe.ts';
+
+/** Guesses, all generous. */
+const READ_LIMIT_MS = 60_000;
+/** How long nodes may still differ after the clients have stopped. */
+const SETTLE_LIMIT_MS = 15_000;
+/** How much longer clients continue while some kind of request has not succeeded since the last fault. */
+const LATE_SUCCESS_LIMIT_MS = 10_000;
+const OVERWRITE_LIMIT_MS = 10_000;
+const LOOK_EVERY_MS = 200;
+
+/** @param whyNot why the target cannot test a claim; null: it can */
+export function adapterWorkload(whyNot = (_claim: string): string | null => null): Workload {
+  const schemaOf = (problem: string | null) =>
+    (problem === null ? z.boolean() : z.literal(false, problem)).optional();
+  return {
+    name: 'adapter',
+    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, schemaOf(whyNot(name))])),
+    lanes: ADAPTER_LANES,
+    checkers: (made) => OF_DATA.filter(({ name }) => name in made),
+    open: (lab, schedule) =>
+      clientsOf(
+        lab,
+        OF_BANK.some(({ name }) => name in schedule.claims),
+      ),
+  };
+}
+
+function clientsOf(lab: Lab, hasBank: boolean): Clients | null {
+  const { history, signal } = lab;
+  const cluster = lab.cluster as TargetCluster;
+  const { target, servers, variables } = cluster;
+  const { adapter, steady } = target;
+  if (adapter === null && steady === undefined) return null;
+  const clients = new AdapterClients({
+    ...lab,
+    target,
+    servers,
+    variables,
+    probe: async (call) => {
+      const answer = await ask(call.node, steady ?? {}, call.variables, call.signal);
+      if (!isOk(steady ?? {}, answer)) throw new Error(answer);
+      return steady?.http === undefined ? null : `${answer[0]}xx`;
+    },
+  });
+  const until = (budgetMs: number, question: () => Promise<string | null>): Promise<string | null> =>
+    pollProblem(question, { everyMs: LOOK_EVERY_MS, budgetMs, signal });
+  return {
+    start: async () => {
+      clients.start({ hasBank });
+      await cluster.require('no request succeeds', async () => clients.whyNotServed());
+      const problem = adapter && (await until(OVERWRITE_LIMIT_MS, () => clients.whyNoOverwrite(adapter)));
+      if (problem !== null)
+        throw new NotSteadyError(
+          `${problem}. The adapter's write must overwrite a key; for a system that only adds, ` +
+            'write a workload with submit and list',
+        );
+    },
+    watch: ({ nodes }) => (clients.expectFault(nodes), {}),
+    coolDown: async () => void (await until(LATE_SUCCESS_LIMIT_MS, async () => clients.whyNoLateSuccess())),
+    stop: () => clients.stop(),
+    // Reads until all nodes show the same, or the time is over. Only the last round counts for the new keys.
+    readFinal: async () => {
+      if (adapter === null) return;
+      lab.progress('final reads');
+      let finals: readonly Readback[] = [];
+      await until(SETTLE_LIMIT_MS, async () => {
+        const deadline = AbortSignal.any([signal, AbortSignal.timeout(READ_LIMIT_MS)]);
+        finals = await Promise.all(servers.map((node) => clients.readFinal(node, adapter, deadline)));
+        return clients.areSettled(finals) ? null : 'the nodes differ';
+      });
+      signal.throwIfAborted();
+      for (const { at, node, ...shown } of finals.map((one) => clients.redacted(one)))
+        history.add(READBACK.op(shown, node), at);
+    },
+  };
+}

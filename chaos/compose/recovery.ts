@@ -1,0 +1,186 @@
+/**
+ * The first workload of a compose project. It has no clients: it waits until the project is ready and set up, and then
+ * follows the calls of all other workloads. The project has recovered when all nodes are ready, and have served as
+ * before the first fault for a while.
+ */
+import { Calls } from '../core/history/call.ts';
+import type { Call } from '../core/history/call.ts';
+import { LAB } from '../core/history/events.ts';
+import { LONGEST_GAP, recoveryFrom } from '../core/history/measures.ts';
+import { budgetOf } from '../core/history/properties.ts';
+import type { Claims } from '../core/history/properties.ts';
+import { LimitExceededError } from '../core/lab.ts';
+import type { Lab } from '../core/lab.ts';
+import { errorMessage } from '../core/util/error-message.ts';
+import { Budget } from '../core/util/files.ts';
+import { pollProblem } from '../core/util/poll.ts';
+import type { Clients, FaultWatch, Injection, Workload } from '../core/workload.ts';
+import { isService, operationOf } from '../workloads/adapter/adapter-lines.ts';
+import { isCustom } from '../workloads/custom/history.ts';
+import type { TargetCluster } from './cluster.ts';
+import { Serving } from './serving.ts';
+import { availability, recovery } from './times.ts';
+
+/** Guesses, all generous: a timeout should mean a broken target, not a slow machine. */
+const RECOVERY_LIMIT_MS = 60_000;
+const STABLE_MS = 5_000;
+/** How long clients continue after the last recovery. */
+const AFTERMATH_MS = 2_000;
+const LOOK_EVERY_MS = 200;
+
+/** @param stableMs how long the nodes must keep serving after a fault to count as recovered */
+export function recoveryWorkload(stableMs = STABLE_MS): Workload {
+  return {
+    name: 'recovery',
+    claims: {
+      availability: Budget.describe(
+        'longest time without an acknowledged write, or a call or probe that is ok',
+      ),
+      recovery: Budget.describe('longest time from the end of a fault until all nodes are ready and serve'),
+    },
+    // `recovery` judges every run; its claim only adds a budget.
+    checkers: (claims) => {
+      const outageMs = budgetOf(claims, 'availability');
+      return [...(outageMs === null ? [] : [availability(outageMs)]), recovery(budgetOf(claims, 'recovery'))];
+    },
+    open: (lab, { claims }) => new Recovery(lab, claims, stableMs),
+  };
+}
+
+class Recovery implements Clients {
+  /** Only the restart policy starts a node that has crashed, and probes need its ports open. */
+  readonly checksHealLate = true;
+  readonly #lab: Lab;
+  readonly #cluster: TargetCluster;
+  readonly #claims: Claims;
+  readonly #stableMs: number;
+  readonly #serving = new Serving();
+  /** the end of the last call that shows service, and the longest time without one */
+  #outage: { lastAt: number; from: number; ms: number } | null = null;
+  #lastFault = { id: 0, healedAt: -Infinity };
+  /** null: there has been no fault yet */
+  #recoveredAt: number | null = null;
+  #isStopped = false;
+
+  constructor(lab: Lab, claims: Claims, stableMs: number) {
+    this.#lab = lab;
+    this.#cluster = lab.cluster as TargetCluster;
+    this.#claims = claims;
+    this.#stableMs = stableMs;
+    const calls = new Calls();
+    lab.history.listen((op) => {
+      this.#add(calls.add(op));
+      if (LAB.mark.is(op) && op.value === 'steady') this.#outage = { lastAt: op.time, from: op.time, ms: 0 };
+    });
+  }
+
+  async start(): Promise<void> {
+    const cluster = this.#cluster;
+    this.#lab.progress('steady state');
+    await cluster.require('not ready', () => this.#whyNotReady());
+    for (const probe of cluster.target.setup)
+      await cluster.require('the set-up fails', async () => {
+        let trouble: string | null = null;
+        for (const node of cluster.servers)
+          if ((trouble = await cluster.trouble(node, probe)) === null) break;
+        return trouble;
+      });
+    await cluster.flushDisks();
+  }
+
+  /** A target that has recovered may break again without a new fault. */
+  async beforeRound(): Promise<void> {
+    if (!this.#cluster.hasFaults) await this.#cluster.requireRunning();
+    this.#cluster.hasFaults = true;
+    this.#serving.fixBaseline();
+    if (this.#recoveredAt !== null) await this.#awaitRecovery(this.#recoveredAt);
+  }
+
+  watch({ id }: Injection): FaultWatch {
+    return { healed: (healedAt) => void (this.#lastFault = { id, healedAt }) };
+  }
+
+  async recover(healedAt: number): Promise<void> {
+    this.#lastFault = { ...this.#lastFault, healedAt };
+    const recoveredAt = await this.#awaitRecovery(null);
+    this.#lab.history.add(LAB.mark.op('recovered'), recoveredAt);
+    this.#measureRecovery(recoveredAt);
+  }
+
+  async coolDown(): Promise<void> {
+    await this.#lab.time.wait(AFTERMATH_MS, this.#lab.signal);
+    await this.beforeRound();
+  }
+
+  async stop(): Promise<void> {
+    this.#endOutage(this.#lab.history.now());
+    this.#isStopped = true;
+  }
+
+  async readFinal(): Promise<void> {
+    const { from = 0, ms = Infinity } = this.#outage ?? {};
+    const budgetMs = budgetOf(this.#claims, 'availability');
+    this.#lab.measured({ what: LONGEST_GAP, from, ms, budgetMs, round: 0 });
+  }
+
+  /** @param readyAt since when all nodes are known to be ready. @returns since when they serve as before */
+  async #awaitRecovery(readyAt: number | null): Promise<number> {
+    const limitMs = Math.max(
+      RECOVERY_LIMIT_MS + (await this.#cluster.startPeriodMs()),
+      this.#cluster.target['start-limit'] ?? 0,
+      budgetOf(this.#claims, 'recovery') ?? 0,
+    );
+    let backAt = 0;
+    const whyNotBack = async (): Promise<string | null> => {
+      const notReady = await this.#whyNotReady();
+      readyAt = notReady === null ? (readyAt ?? this.#lab.history.now()) : null;
+      if (readyAt === null) return notReady;
+      const back = this.#serving.backSince(readyAt, this.#stableMs);
+      if ('missing' in back) return back.missing;
+      backAt = back.at;
+      return null;
+    };
+    const { signal } = this.#lab;
+    const problem = await pollProblem(whyNotBack, {
+      everyMs: LOOK_EVERY_MS,
+      budgetMs: limitMs + this.#stableMs,
+      signal,
+    });
+    if (problem === null) return (this.#recoveredAt = backAt);
+    this.#measureRecovery(Infinity);
+    const what = `the recovery from fault ${this.#lastFault.id}`;
+    throw new LimitExceededError(what, limitMs, problem.slice(0, 500));
+  }
+
+  #measureRecovery(recoveredAt: number): void {
+    const { id, healedAt: from } = this.#lastFault;
+    const [ms, budgetMs] = [Math.max(0, recoveredAt - from), budgetOf(this.#claims, 'recovery')];
+    this.#lab.measured({ what: recoveryFrom(id), from, ms, budgetMs, round: id });
+  }
+
+  #add(call: Call | null): void {
+    const operation = operationOf(call);
+    // A swap fails by design, and an update may be one.
+    if (operation !== null && operation.f !== 'cas' && operation.f !== 'update') this.#serving.add(operation);
+    // So may a user's call be refused by design, such as an order of what is sold out.
+    if (isCustom(call) && call.outcome !== 'fail') this.#serving.add({ ...call, reason: call.error });
+    if (call?.outcome === 'ok' && (operation === null || isService(operation))) this.#endOutage(call.endedAt);
+  }
+
+  #endOutage(at: number): void {
+    if (this.#outage === null || this.#isStopped) return;
+    const { lastAt: from, ms } = this.#outage;
+    this.#outage = { ...this.#outage, ...(at - from > ms && { from, ms: at - from }), lastAt: at };
+  }
+
+  async #whyNotReady(): Promise<string | null> {
+    const troubles = await Promise.all(
+      this.#cluster.nodes.map(async (node) => {
+        // The node may exit during the probe.
+        const trouble = await this.#cluster.whyNotReady(node).catch(errorMessage);
+        return trouble === null ? [] : `${node.name}: ${trouble}`;
+      }),
+    );
+    return troubles.flat().join('; ') || null;
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * Judges the items that a user's workloads have submitted and listed, and the results of a user's checks.
+ *
+ * @see Jepsen, total-queue in src/jepsen/checker.clj
+ */
+import { z } from 'zod';
+import { judged, sometimes, unknown } from '../../core/checker.ts';
+import type { Checker, Finding } from '../../core/checker.ts';
+import { Calls } from '../../core/history/call.ts';
+import type { Op } from '../../core/history/op.ts';
+import type { Claims } from '../../core/history/properties.ts';
+import { Budget } from '../../core/util/files.ts';
+import { CHECKED, isCustom, LISTED } from './history.ts';
+import type { CustomCall } from './history.ts';
+
+/** @param listed for each time that the item is listed: how often it was processed. @returns what is wrong with it */
+type Rule = (isAccepted: boolean, listed: readonly number[]) => string | null;
+
+export const ITEM_RULES: Readonly<Record<string, readonly [claim: string, Rule]>> = {
+  'no-lost-items': [
+    'nothing that was accepted is lost',
+    (isAccepted, listed) => (isAccepted && listed.length === 0 ? 'was accepted, but is not listed' : null),
+  ],
+  'no-duplicates': [
+    'nothing takes effect twice',
+    (_isAccepted, [processed = 0, ...more]) => {
+      if (more.length > 0) return `is listed ${more.length + 1} times`;
+      return processed > 1 ? `was processed ${processed} times` : null;
+    },
+  ],
+  'all-processed': [
+    'everything that was accepted is processed in the end',
+    (isAccepted, listed) =>
+      isAccepted && listed.length > 0 && listed.every((count) => count === 0) ? 'was never processed' : null,
+  ],
+};
+
+export const ITEM_CLAIMS = {
+  'no-lost-items': z.boolean().optional(),
+  'no-duplicates': z.boolean().optional(),
+  'all-processed': Budget.describe('how long items may take after the clients have stopped'),
+};
+
+/** Fewer accepted items prove little. */
+const ITEMS_MIN = 10;
+
+export function itemCheckers(claims: Claims): readonly Checker[] {
+  return Object.entries(ITEM_RULES)
+    .filter(([name]) => name in claims)
+    .map(([name, [claim, rule]]) => ({
+      name,
+      claim,
+      begin: (_nodes, share) => {
+        const items = share(Items);
+        return { add: () => undefined, verdict: () => items.judge(rule) };
+      },
+    }));
+}
+
+/** The checker of a user's check. It repeats what the check said at its last try. */
+export function checkerOf(name: string): Checker {
+  return {
+    name,
+    claim: name,
+    begin: () => {
+      let finding = unknown('the check has not run');
+      const add = (op: Op): void => {
+        if (!CHECKED.is(op) || op.value.name !== name) return;
+        const { error, tries } = op.value;
+        const violations = error === undefined ? [] : [{ what: error, at: op.time, node: null }];
+        finding = {
+          ...judged(violations, ''),
+          detail: `${error === undefined ? 'held' : 'failed'} at try ${tries}`,
+        };
+      };
+      return { add, verdict: () => finding };
+    },
+  };
+}
+
+class Items {
+  readonly #pairing = new Calls();
+  readonly #submitted: CustomCall[] = [];
+  readonly #listed = new Map<string, readonly number[]>();
+  /** the calls `submit` of the workloads that have a final list */
+  readonly #complete = new Set<string>();
+  #error: string | undefined;
+
+  add(op: Op): void {
+    const call = this.#pairing.add(op);
+    if (isCustom(call) && call.f.endsWith('.submit')) this.#submitted.push({ ...call, output: null });
+    if (!LISTED.is(op)) return;
+    const { workload, items, error } = op.value;
+    this.#error ??= error;
+    if (error === undefined) this.#complete.add(`${workload}.submit`);
+    for (const [id, count] of items) this.#listed.set(id, [...(this.#listed.get(id) ?? []), count]);
+  }
+
+  judge(rule: Rule): Finding {
+    const calls = this.#submitted.filter(({ f }) => this.#complete.has(f));
+    const violations = calls.flatMap(({ input: { id }, outcome, node, invokedAt: at }) => {
+      const wrong = rule(outcome === 'ok', this.#listed.get(id) ?? []);
+      return wrong === null
+        ? []
+        : { what: `${id}, submitted at ${(at / 1000).toFixed(1)} s, ${wrong}`, at, node };
+    });
+    const accepted = calls.filter(({ outcome }) => outcome === 'ok').length;
+    return sometimes(
+      judged(violations, `${accepted} of ${calls.length} items accepted`, { accepted }),
+      [this.#error === undefined, `list failed in the end: ${this.#error}`],
+      [this.#error !== undefined || accepted >= ITEMS_MIN, `only ${accepted} items were accepted and listed`],
+    );
+  }
+}
