@@ -1,4 +1,4 @@
-/** Finds out which capabilities containers have on this machine, by trying: it loads rules, and mounts a file system. */
+/** Finds out which capabilities containers have on this machine: it tries to load rules and to mount a disk. */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import type { Capability } from '../../core/cluster.ts';
 import type { FaultKind } from '../../core/fault-kind.ts';

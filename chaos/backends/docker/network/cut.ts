@@ -1,4 +1,4 @@
-/** The capability `cut`: nftables drops or rejects the packets that a node gets from those it holds a grudge against. */
+/** The capability `cut`: nftables drops or rejects the packets of the nodes against which a node holds a grudge. */
 import type { CutSpec } from '../../../core/cluster.ts';
 import { portsInWords } from '../../../core/fault-spec.ts';
 import { holdsGrudge } from '../../../core/grudges.ts';

@@ -1,4 +1,4 @@
-/** The capabilities `cut` and `delay` of the simulated backend, as packet rules. The evidence is the simulator's state. */
+/** The capabilities `cut` and `delay` of the simulator, as packet rules. The evidence is its own state. */
 import type { Faults } from '../../../../sim/faults.ts';
 import type { Host } from '../../../../sim/host.ts';
 import type { World } from '../../../../sim/world.ts';
