@@ -27,7 +27,7 @@ replace('../core/run/run.ts', () => ({
 replace('../core/run/run-directory.ts', () => ({
   ...directories,
   findRun: (name: string) => name,
-  readOrder: () => ({ schedule: { settings: {} } }),
+  readRunPlan: () => ({ schedule: { settings: {} } }),
   readResults: (name: string) => ({
     ...sampleResults(),
     ...(name === 'experiment' && { target: 'shop', scenario: 'shop/kill' }),

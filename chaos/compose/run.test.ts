@@ -8,7 +8,7 @@ import { UncaughtError } from '../core/util/interrupt.ts';
 import type { TargetClusterOptions } from './cluster.ts';
 import { Project } from './project.ts';
 import type { Description } from './target.ts';
-import { readOrder } from '../core/run/run-directory.ts';
+import { readRunPlan } from '../core/run/run-directory.ts';
 
 const SECRETS = ['in-a-variable', 'of-the-project', 'header-word', 'url-word'];
 const BLURTED = 'denied: in-a-variable, of-the-project, header-word, pg://shop:url-word@db';
@@ -47,7 +47,7 @@ it.each(['works', 'fails'])('have no secrets if the start %s', async (start) => 
 
 it('can be replayed with the secret variables of the target', async () => {
   const { directory } = await run({ ...FIELDS.variables, start: 'fails' });
-  const { variables } = readOrder(directory).schedule.settings as typeof FIELDS;
+  const { variables } = readRunPlan(directory).schedule.settings as typeof FIELDS;
   await run(variables);
   expect(variables).toEqual({ password: '[redacted]', start: 'fails' });
   expect(passwordsUsed.at(-1)).toBe('in-a-variable');

@@ -176,10 +176,10 @@ async function attempt(
     ...results,
     failed: failed.toSorted((a, b) => OF_LIVENESS.indexOf(a) - OF_LIVENESS.indexOf(b)),
     // A run that ended early has not checked the claims.
-    proven: results.troubles.length > 0 ? [] : steps.filter((_, id) => proven.has(id)),
+    proven: results.aborts.length > 0 ? [] : steps.filter((_, id) => proven.has(id)),
     unsupported: steps.filter((_, id) => unsupported.has(id)),
     // A round that could not begin, for example without a leader, counts as tried.
-    rounds: rounds + Number(rounds > 0 && results.troubles.length > 0),
+    rounds: rounds + Number(rounds > 0 && results.aborts.length > 0),
     directory,
   };
 }

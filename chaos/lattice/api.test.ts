@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { readOrder } from '../core/run/run-directory.ts';
+import { readRunPlan } from '../core/run/run-directory.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { Lab } from '../api/index.ts';
 import { lattice } from './api.ts';
@@ -54,7 +54,7 @@ describe('one lab, step by step', () => {
 
   it('records a schedule that replay reads', async () => {
     const run = path.dirname((await lab.finish()).report);
-    const steps = readOrder(run).schedule.steps.map(
+    const steps = readRunPlan(run).schedule.steps.map(
       (step) => `${step.round} ${'spec' in step && step.spec.kind}`,
     );
     expect(steps).toEqual(['1 partition', '1 freeze', '1 kill', '2 kill']);

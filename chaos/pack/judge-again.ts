@@ -18,7 +18,7 @@ import type { TargetSchema } from '../core/scenario/scenario.ts';
 import type { Target } from '../core/target.ts';
 import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
 import { differencesOfSteps, isSame } from './shipped.ts';
-import { readTrouble } from '../core/run/trouble.ts';
+import { readAbort } from '../core/run/abort.ts';
 import { HistoryUnreadableError } from '../core/history/op.ts';
 import type { OpOf } from '../core/history/op.ts';
 import { LAB, FAULT } from '../core/history/events.ts';
@@ -60,12 +60,12 @@ export async function judgeAgain(
     },
   );
   const { checks, faults } = again;
-  const troubles = results.troubles.map(readTrouble);
-  const isUnsupported = troubles.some(({ kind }) => kind === 'unsupported');
+  const aborts = results.aborts.map(readAbort);
+  const isUnsupported = aborts.some(({ kind }) => kind === 'unsupported');
   const { verdict, reasons } = verdictOf({
     checks,
     proofs,
-    troubles,
+    aborts,
     leftovers: cleanUp.leftovers,
     faults,
     interrupted,
@@ -99,8 +99,8 @@ export async function judgeAgain(
 }
 
 /** Such a run is not checked. Only the packer knows why it ended, and whether its history is whole. */
-export function hasEndedEarly({ interrupted, troubles }: Results): boolean {
-  return interrupted || troubles.length > 0;
+export function hasEndedEarly({ interrupted, aborts }: Results): boolean {
+  return interrupted || aborts.length > 0;
 }
 
 /** The parts of results.json that can be recomputed from the history. */

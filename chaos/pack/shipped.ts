@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Results } from '../core/run/results.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { readOrder } from '../core/run/run-directory.ts';
+import { readRunPlan } from '../core/run/run-directory.ts';
 import type { OpOf } from '../core/history/op.ts';
 import { FAULT } from '../core/history/events.ts';
 
@@ -32,7 +32,7 @@ export function differencesOfSteps(
     );
   });
   return [
-    ...(rounds > 0 && isSame(readOrder(directory).schedule, wanted)
+    ...(rounds > 0 && isSame(readRunPlan(directory).schedule, wanted)
       ? []
       : [`its schedule is not that of the lab's ${name}`]),
     ...(wasPlayed ? [] : [`its history lacks faults of the lab's ${name}`]),

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { LATTICE } from '../lattice/target.ts';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../core/run/results.ts';
-import { readTrouble } from '../core/run/trouble.ts';
+import { readAbort } from '../core/run/abort.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { judgeAgain } from './judge-again.ts';
@@ -109,7 +109,7 @@ describe('a pack that is judged again', () => {
   it('is unsupported only if its history ends before the first step', async () => {
     const [begun = '', ...played] = (files['history.jsonl'] ?? '').split('\n');
     const results = JSON.parse(files['results.json'] ?? '') as Results;
-    const troubles = ['unsupported: no nft'];
+    const aborts = ['unsupported: no nft'];
     const relabelled = (history: readonly string[], calls = { ok: 0, fail: 0, info: 0 }) =>
       packed({
         'history.jsonl': [begun, ...history].join('\n'),
@@ -118,8 +118,8 @@ describe('a pack that is judged again', () => {
           ...results,
           calls,
           checks: [],
-          troubles,
-          reasons: troubles,
+          aborts,
+          reasons: aborts,
           verdict: 'unsupported',
         }),
       });
@@ -316,11 +316,11 @@ describe('the pack of a gate', () => {
 /** The failed run as a dishonest packer hides it: with only the first line of its history, and another verdict. */
 function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupted'): Record<string, string> {
   const interrupted = verdict === 'interrupted';
-  const troubles = interrupted ? [] : [`${verdict === 'error' ? 'harness' : verdict}: no nft`];
+  const aborts = interrupted ? [] : [`${verdict === 'error' ? 'harness' : verdict}: no nft`];
   const { reasons } = verdictOf({
     checks: [],
     proofs: [],
-    troubles: troubles.map(readTrouble),
+    aborts: aborts.map(readAbort),
     leftovers: [],
     faults: 0,
     interrupted,
@@ -332,7 +332,7 @@ function cutShort(verdict: 'unsupported' | 'inconclusive' | 'error' | 'interrupt
       ...(JSON.parse(files['results.json'] ?? '') as Results),
       calls: { ok: 0, fail: 0, info: 0 },
       checks: [],
-      troubles,
+      aborts,
       interrupted,
       verdict,
       reasons,
@@ -376,14 +376,14 @@ async function honestRun(): Promise<Record<string, string>> {
     ...about,
     calls: { ok: 2, fail: 0, info: 0 },
     measurements: [],
-    troubles: [],
+    aborts: [],
   };
   write(draft);
   const { checks } = await judgeAgain(directory, { builtIn: LATTICE });
   const { verdict, reasons } = verdictOf({
     checks,
     proofs: PROOFS,
-    troubles: [],
+    aborts: [],
     leftovers: [],
     faults: 1,
     interrupted: false,

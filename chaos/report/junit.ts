@@ -1,7 +1,7 @@
 /** Results as JUnit XML for CI systems: one suite per run, one case per claim and per check of a fault. */
 import type { Gate } from '../core/run/results.ts';
 import type { Proof, Results } from '../core/run/results.ts';
-import { readTrouble } from '../core/run/trouble.ts';
+import { readAbort } from '../core/run/abort.ts';
 
 export interface Judged {
   readonly results: Results;
@@ -116,15 +116,15 @@ function casesOfRun(results: Results, others: readonly Case[]): readonly Case[] 
 }
 
 function casesOfLab(results: Results): readonly Case[] {
-  const texts = [...results.troubles, ...results.cleanUp.leftovers.map((what) => `left behind: ${what}`)];
-  const troubles = texts.map((text): Case => ({
+  const texts = [...results.aborts, ...results.cleanUp.leftovers.map((what) => `left behind: ${what}`)];
+  const aborts = texts.map((text): Case => ({
     name: 'the lab',
-    outcome: readTrouble(text).kind === 'unsupported' ? 'skipped' : 'error',
+    outcome: readAbort(text).kind === 'unsupported' ? 'skipped' : 'error',
     text,
   }));
   return results.interrupted
-    ? [...troubles, { name: 'the run', outcome: 'skipped', text: 'interrupted' }]
-    : troubles;
+    ? [...aborts, { name: 'the run', outcome: 'skipped', text: 'interrupted' }]
+    : aborts;
 }
 
 function renderCase({ name, outcome, text }: Case, suite: string): string {

@@ -4,10 +4,10 @@ import { sampleResults } from '../../test/support/lab/sample-results.ts';
 describe('progress', () => {
   it('is plain lines where nobody looks at a terminal', () => {
     const { output, progress } = piped({});
-    progress.step('p2p-cut: steady state');
+    progress.step('cut: steady state');
     progress.ended(sampleResults());
-    expect(output.text).toMatch(/^ +\d+\.\d s {2}p2p-cut: steady state\n/);
-    expect(output.text).toContain('✕ p2p-cut FAIL in 15.0 s\n');
+    expect(output.text).toMatch(/^ +\d+\.\d s {2}cut: steady state\n/);
+    expect(output.text).toContain('✕ cut FAIL in 15.0 s\n');
     expect(output.text).not.toContain('\u001b');
   });
 

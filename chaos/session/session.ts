@@ -221,14 +221,14 @@ export class Session implements Commands {
 }
 
 function outcomeOf({ results, proofs, directory }: Run): Outcome {
-  const { verdict, reasons, checks, troubles, cleanUp, seed } = results;
+  const { verdict, reasons, checks, aborts, cleanUp, seed } = results;
   const unproven = results.unproven;
   return {
     verdict,
     reasons,
     doubts: [
-      ...troubles,
-      ...(proofs.length === 0 && troubles.length === 0 ? ['no fault was injected'] : []),
+      ...aborts,
+      ...(proofs.length === 0 && aborts.length === 0 ? ['no fault was injected'] : []),
       ...(verdict === 'interrupted' ? ['the run was interrupted'] : []),
       ...(unproven === null ? [] : [unproven]),
       ...checks.flatMap(({ checker, violations }) =>

@@ -2,8 +2,8 @@
 import path from 'node:path';
 import { LATTICE_SCHEMA } from '../../chaos/lattice/schema.ts';
 import { readOwnScenario } from '../../chaos/lattice/scenarios/index.ts';
-import type { Order } from '../../chaos/core/run/results.ts';
-import { readOrder } from '../../chaos/core/run/run-directory.ts';
+import type { RunPlan } from '../../chaos/core/run/results.ts';
+import { readRunPlan } from '../../chaos/core/run/run-directory.ts';
 import { schemaOf } from '../../chaos/compose/schema.ts';
 import { readGate } from '../../chaos/compose/scenarios.ts';
 import { readDescription } from '../../chaos/compose/target.ts';
@@ -14,13 +14,13 @@ const OPTIONS = { seed: 7, rounds: 1, durationMs: null, supports: () => null };
 it('makes the schedule of 1.0 from a scenario with every verb', () => {
   const scenario = readOwnScenario(fixture('scenario.yml'));
   const schedule = scenario.schedule({ ...OPTIONS, layout: LATTICE_SCHEMA.layout(5) });
-  const order = frozen<Order>('schedule.json');
+  const order = frozen<RunPlan>('schedule.json');
   expect(scenario).toMatchObject({ name: order.scenario, says: order.says, seed: order.seed });
   expect(schedule).toMatchObject(order.schedule);
 });
 
 it('reads the schedule of 1.0 for a replay', () => {
-  expect(readOrder(fixture(''))).toMatchObject(frozen('schedule.json'));
+  expect(readRunPlan(fixture(''))).toMatchObject(frozen('schedule.json'));
 });
 
 it('reads the target of 1.0', async () => {

@@ -30,7 +30,7 @@ const SKIP = {
   verdict: 'unsupported',
   checks: [],
   reasons: ['no disk'],
-  troubles: ['unsupported: no disk'],
+  aborts: ['unsupported: no disk'],
 } as const;
 
 const NO_ENGINE = { ...sampleResults().environment, engine: null };

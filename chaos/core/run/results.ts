@@ -110,7 +110,7 @@ export const Results = z.strictObject({
   checks: z.array(CheckResult).max(1_000).readonly(),
   exceptions: z.array(Exception).max(1_000).readonly().optional(),
   /** `harness: …`, `unsupported: …` or `inconclusive: …` */
-  troubles: Texts,
+  aborts: Texts,
   interrupted: z.boolean(),
   cleanUp: z.strictObject({ leftovers: Texts, removed: Count }),
   environment: Environment,
@@ -132,7 +132,7 @@ export type EvidenceFile = z.infer<typeof EvidenceFile>;
  * schedule.json: the options of a run and its complete schedule, written before anything happens. `chaos replay` plays
  * it again.
  */
-export const Order = z.strictObject({
+export const RunPlan = z.strictObject({
   version: z.literal(VERSION),
   scenario: Name,
   says: Text,
@@ -145,7 +145,7 @@ export const Order = z.strictObject({
   seed: Count,
   schedule: Schedule,
 });
-export type Order = z.infer<typeof Order>;
+export type RunPlan = z.infer<typeof RunPlan>;
 
 export const GATE_VERSION = 1;
 

@@ -17,7 +17,7 @@ import { randomInt } from 'node:crypto';
 import { z } from 'zod';
 import type { ZodType } from 'zod';
 import { errorMessage } from '../util/error-message.ts';
-import { EvidenceFile, GateResults, Order, Results } from './results.ts';
+import { EvidenceFile, GateResults, RunPlan, Results } from './results.ts';
 
 export const FILES = {
   results: 'results.json',
@@ -83,8 +83,8 @@ export function readResults(directory: string): Results {
 }
 
 /** Throws RunUnreadableError. */
-export function readOrder(directory: string): Order {
-  return readAs(Order, directory, FILES.schedule);
+export function readRunPlan(directory: string): RunPlan {
+  return readAs(RunPlan, directory, FILES.schedule);
 }
 
 /** Throws RunUnreadableError. */

@@ -22,9 +22,9 @@ import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Lab, Measurement } from '../lab.ts';
 import { VERSION } from './results.ts';
-import type { EvidenceFile, Order, Proof, Results, Run } from './results.ts';
-import { trouble } from './trouble.ts';
-import type { Trouble, TroubleKind } from './trouble.ts';
+import type { EvidenceFile, RunPlan, Proof, Results, Run } from './results.ts';
+import { abortOf } from './abort.ts';
+import type { Abort, AbortKind } from './abort.ts';
 import type { Scenario, ScheduleOptions } from '../scenario/scenario.ts';
 import { checkersOf, Judgement } from './judgement.ts';
 import { unprovenOf, verdictOf } from './verdict.ts';
@@ -88,7 +88,7 @@ class Running {
   readonly #judgement: Judgement;
   readonly #secrets: Secrets;
   readonly #proofs: Proof[] = [];
-  readonly #troubles: Trouble[] = [];
+  readonly #aborts: Abort[] = [];
   #opened: Opened | null = null;
   #cleanUp: CloseReport = { leftovers: [], removed: 0 };
   #hasDeath = false;
@@ -119,20 +119,16 @@ class Running {
     } finally {
       await this.#close();
     }
-    if (signal.reason instanceof UncaughtError)
-      this.#troubles.push(trouble('harness', signal.reason.message));
+    if (signal.reason instanceof UncaughtError) this.#aborts.push(abortOf('harness', signal.reason.message));
     const interrupted = isCutShort && isInterrupted(signal);
     const environment = await target.environment(backend, this.#opened?.images);
     // Then the nodes were out of reach, so a timeout or an error says nothing about them.
     const isCutOff = hasLostEngine({ backend, environment });
-    if (isCutOff) this.#troubles.splice(0, Infinity, trouble('harness', 'the container engine went away'));
+    if (isCutOff) this.#aborts.splice(0, Infinity, abortOf('harness', 'the container engine went away'));
     const { tally, measurements } = this.#judgement;
-    const [proofs, troubles] = [
-      this.#secrets.redactAll(this.#proofs),
-      this.#secrets.redactAll(this.#troubles),
-    ];
-    const checks = isCutOff ? [] : this.#judgement.checks(!interrupted && troubles.length === 0);
-    const findings = { checks, proofs, troubles, ...this.#cleanUp, faults: tally.faults, interrupted };
+    const [proofs, aborts] = [this.#secrets.redactAll(this.#proofs), this.#secrets.redactAll(this.#aborts)];
+    const checks = isCutOff ? [] : this.#judgement.checks(!interrupted && aborts.length === 0);
+    const findings = { checks, proofs, aborts, ...this.#cleanUp, faults: tally.faults, interrupted };
     const results: Results = {
       version: VERSION,
       runId: this.#runId,
@@ -152,7 +148,7 @@ class Running {
       measurements: measurements.map((one) => ({ ...one, ms: Number.isFinite(one.ms) ? one.ms : null })),
       checks,
       exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
-      troubles: troubles.map(({ said }) => said),
+      aborts: aborts.map(({ said }) => said),
       interrupted,
       cleanUp: this.#cleanUp,
       environment,
@@ -186,12 +182,12 @@ class Running {
       cleanedUp: (report) => (this.#cleanUp = report),
     });
     // Only the target knows which settings are secret, and it may find out until its cluster has started.
-    this.#opened = await opening.finally(() => this.#writeOrder(planned));
+    this.#opened = await opening.finally(() => this.#writeRunPlan(planned));
     const { cluster } = this.#opened;
     if (cluster.time !== undefined) history.goBy(cluster.time);
     const faults = injectorOf(target.faults, cluster);
     const schedule = scheduleOf(this.#options, faults.supports);
-    this.#writeOrder(schedule);
+    this.#writeRunPlan(schedule);
     const lab: Lab = {
       cluster,
       faults,
@@ -206,7 +202,7 @@ class Running {
     };
     const { act } = this.#options;
     const clients = target.workloads.flatMap((workload) => workload.open(lab, schedule) ?? []);
-    const played = (steps: Schedule['steps']): void => this.#writeOrder({ ...schedule, steps });
+    const played = (steps: Schedule['steps']): void => this.#writeRunPlan({ ...schedule, steps });
     const nemesis = new Nemesis(lab, clients, act && { played });
     try {
       nemesis.require(schedule.steps);
@@ -219,7 +215,7 @@ class Running {
     }
   }
 
-  #writeOrder(whole: Schedule): void {
+  #writeRunPlan(whole: Schedule): void {
     const schedule = { ...whole, settings: this.#secrets.redactAll(whole.settings, true) };
     const { scenario, backend, nodes, rounds, durationMs, seed, strictTiming = false } = this.#options;
     const about = { scenario: scenario.name, says: scenario.says, backend, nodes, rounds, durationMs, seed };
@@ -228,7 +224,7 @@ class Running {
       ...about,
       strictTiming,
       schedule,
-    } satisfies Order);
+    } satisfies RunPlan);
   }
 
   #measured(measurement: Measurement): void {
@@ -245,11 +241,11 @@ class Running {
     this.#history.add(LAB.measured.op({ ...measurement, ...strict, ms: Number.isFinite(ms) ? ms : null }));
   }
 
-  /** Records why the run ended before its end: either the system is to blame, or there is a trouble. */
+  /** Records why the run ended before its end: the system is to blame, or the lab had to abort. */
   async #explain(error: unknown): Promise<void> {
     if (error instanceof BackendUnavailableError) throw error;
-    const add = (kind: TroubleKind, what: string = messageOf(error)): void =>
-      void this.#troubles.push(trouble(kind, what));
+    const add = (kind: AbortKind, what: string = messageOf(error)): void =>
+      void this.#aborts.push(abortOf(kind, what));
     if (error instanceof LimitExceededError) {
       const { what, limitMs, seen } = error;
       return void this.#history.add(LAB.limit.op({ what, limitMs, seen: this.#secrets.redactAll(seen) }));

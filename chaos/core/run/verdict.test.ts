@@ -1,7 +1,7 @@
 import { EXIT_CODES } from '../verdict.ts';
 import { verdictOf, worstOf } from './verdict.ts';
 import type { Findings } from './verdict.ts';
-import { trouble } from './trouble.ts';
+import { abortOf } from './abort.ts';
 
 const good: Findings = {
   checks: [{ checker: 'well', claim: 'all is well', verdict: 'pass', detail: '', violations: [] }],
@@ -12,7 +12,7 @@ const good: Findings = {
       evidence: { ok: true, checks: [{ claim: 'packets', holds: true }], dropped: 3, droppedBytes: 180 },
     },
   ],
-  troubles: [],
+  aborts: [],
   leftovers: [],
   faults: 0,
   interrupted: false,
@@ -54,10 +54,10 @@ describe('the verdict', () => {
       'inconclusive',
       { checks: [{ checker: 'x', claim: 'x', verdict: 'unknown', detail: 'too little', violations: [] }] },
     ],
-    ['inconclusive', { troubles: [trouble('inconclusive', 'a rule could not be lifted')] }],
-    ['unsupported', { checks: [], proofs: [], troubles: [trouble('unsupported', 'no disk to fill')] }],
-    ['fail', { checks: broken, troubles: [trouble('unsupported', 'no disk to fill')] }],
-    ['error', { troubles: [trouble('harness', 'no disk')] }],
+    ['inconclusive', { aborts: [abortOf('inconclusive', 'a rule could not be lifted')] }],
+    ['unsupported', { checks: [], proofs: [], aborts: [abortOf('unsupported', 'no disk to fill')] }],
+    ['fail', { checks: broken, aborts: [abortOf('unsupported', 'no disk to fill')] }],
+    ['error', { aborts: [abortOf('harness', 'no disk')] }],
     ['error', { leftovers: ['container x'] }],
     ['interrupted', { interrupted: true, checks: [] }],
   ] satisfies readonly (readonly [string, Partial<Findings>])[])('is %s for %j', (verdict, change) => {

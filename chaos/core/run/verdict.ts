@@ -5,12 +5,12 @@
 import type { CheckResult } from '../checker.ts';
 import type { Verdict } from '../verdict.ts';
 import type { GateResults, Proof, Results } from './results.ts';
-import type { Trouble, TroubleKind } from './trouble.ts';
+import type { Abort, AbortKind } from './abort.ts';
 
 export interface Findings {
   readonly checks: readonly CheckResult[];
   readonly proofs: readonly Proof[];
-  readonly troubles: readonly Trouble[];
+  readonly aborts: readonly Abort[];
   readonly leftovers: readonly string[];
   /** faults that were injected, according to the history */
   readonly faults: number;
@@ -21,9 +21,9 @@ export function verdictOf(findings: Findings): {
   readonly verdict: Verdict;
   readonly reasons: readonly string[];
 } {
-  const { checks, troubles, leftovers, interrupted } = findings;
-  const of = (kind: TroubleKind): readonly string[] =>
-    troubles.filter((one) => one.kind === kind).map(({ said }) => said);
+  const { checks, aborts, leftovers, interrupted } = findings;
+  const of = (kind: AbortKind): readonly string[] =>
+    aborts.filter((one) => one.kind === kind).map(({ said }) => said);
   const left = leftovers.map((what) => `left behind: ${what}`);
   const broken = checks.filter(({ verdict }) => verdict === 'fail').flatMap(reasonsOfCheck);
   if (interrupted) return { verdict: 'interrupted', reasons: [...left, ...broken] };
@@ -72,14 +72,14 @@ function missingProofs({ faults, proofs }: Pick<Findings, 'faults' | 'proofs'>):
 
 /** How a run counts for a gate. @param breaks the checkers that are known to fail: exactly these must */
 export function comparedWith(breaks: readonly string[], results: Results): ReturnType<typeof verdictOf> {
-  const { verdict, checks, troubles, unproven } = results;
+  const { verdict, checks, aborts, unproven } = results;
   if (breaks.length === 0 || (verdict !== 'pass' && verdict !== 'fail'))
     return { verdict, reasons: results.reasons };
   const reasonsOf = (those: typeof checks): readonly string[] => those.flatMap(reasonsOfCheck);
   const failed = checks.filter((check) => check.verdict === 'fail');
   const surprises = failed.filter(({ checker }) => !breaks.includes(checker));
   if (surprises.length > 0) return { verdict: 'fail', reasons: reasonsOf(surprises) };
-  const open = [...troubles, ...reasonsOf(checks.filter((check) => check.verdict === 'unknown'))];
+  const open = [...aborts, ...reasonsOf(checks.filter((check) => check.verdict === 'unknown'))];
   if (unproven !== null) open.push(unproven);
   if (open.length > 0) return { verdict: 'inconclusive', reasons: open };
   const held = breaks.filter((name) => !failed.some(({ checker }) => checker === name));

@@ -52,7 +52,7 @@ export function sampleResults(): Results {
         violations: [],
       },
     ],
-    troubles: [],
+    aborts: [],
     interrupted: false,
     cleanUp: { leftovers: [], removed: 3 },
     environment: {

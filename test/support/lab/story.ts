@@ -66,7 +66,7 @@ export class Story {
   fault(spec: FaultSpec, at: number, liftedAt: number, nodes: readonly string[] = []): void {
     const id = this.#faults++;
     const phase = (phaseOf: OpOf<typeof FAULT>['value']['phase'], time: number): void =>
-      void this.lines.push({ ...FAULT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time: time });
+      void this.lines.push({ ...FAULT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time });
     phase('begun', at);
     phase('complete', at + 50);
     phase('lifted', liftedAt);

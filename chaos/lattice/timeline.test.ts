@@ -1,8 +1,8 @@
-import { LATTICE } from '../lattice/target.ts';
-import { TimelineBuilder } from './timeline.ts';
+import { LATTICE } from './target.ts';
+import { TimelineBuilder } from '../report/timeline.ts';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import { isolate } from '../core/grudges.ts';
-import { OBSERVED } from '../lattice/observations.ts';
+import { OBSERVED } from './observations.ts';
 
 function timelineOf(story: Story) {
   const drawn = new TimelineBuilder(NODES, LATTICE.workloads);
