@@ -1,6 +1,15 @@
 /** The arrows of docs/explanation/architecture.md: who may import whom. Run by `npm run check -- arrows`. */
 const TESTS = '\\.test\\.ts$';
 const folder = (name) => `^node/${name}/`;
+/** The lab's levels, from the lowest up. Level 6 is chaos/lattice, and level 7 dashboard/server and test/lab. */
+const LAB_LEVELS = [
+  'core/',
+  'backends/|faults/|workloads/|report/',
+  'compose/',
+  'api/|session/|explore/|pack/',
+  'cli/|plugin\\.ts$',
+];
+const inLab = (levels) => `^chaos/(${levels.join('|')})`;
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
   forbidden: [
@@ -93,19 +102,50 @@ module.exports = {
         pathNot: '^chaos/(api/|kernel/program\\.ts$|targets/adapter-types\\.ts$)',
       },
     },
-    {
-      name: 'chaos-core-knows-no-node',
-      comment: 'what runs on the machines is for the backends to know: their routes, ports and words',
+    ...LAB_LEVELS.map((level, i) => ({
+      name: `lab-level-${i + 1}-imports-nothing-above`,
       severity: 'error',
-      from: { path: '^chaos/core/util/' },
-      to: { path: '^(node|sim|dashboard)/' },
+      from: { path: inLab([level]), pathNot: TESTS },
+      to: { path: '^chaos/', pathNot: inLab(LAB_LEVELS.slice(0, i + 1)) },
+    })),
+    {
+      name: 'lab-core-knows-no-docker',
+      severity: 'error',
+      from: { path: '^chaos/core/', pathNot: TESTS },
+      to: { dependencyTypesNot: ['core'], pathNot: ['^chaos/', 'node_modules/(zod|yaml|commander)/'] },
+    },
+    {
+      name: 'faults-import-core-only',
+      comment: 'a fault is written once, against the capabilities of a cluster',
+      severity: 'error',
+      from: { path: '^chaos/faults/', pathNot: TESTS },
+      to: { dependencyTypesNot: ['core'], pathNot: ['^chaos/(core|faults)/', 'node_modules/zod/'] },
+    },
+    {
+      name: 'the-lab-knows-no-lattice',
+      comment: 'chaos/plugin.test.ts looks for its words',
+      severity: 'error',
+      from: { path: '^chaos/', pathNot: [TESTS, '^chaos/lattice/'] },
+      to: { path: '^(chaos/lattice|node|sim|client|ledger|dashboard)/' },
+    },
+    {
+      name: 'plug-ins-use-the-public-api',
+      severity: 'error',
+      from: { path: '^(chaos/lattice|dashboard|test/lab|targets)/', pathNot: TESTS },
+      to: { path: '^chaos/', pathNot: '^chaos/(lattice/|plugin\\.ts$|api/index\\.ts$)' },
+    },
+    {
+      name: 'the-plug-in-knows-no-demo',
+      severity: 'error',
+      from: { path: '^chaos/lattice/', pathNot: TESTS },
+      to: { path: '^dashboard/' },
     },
     {
       name: 'targets-know-no-lattice',
       comment: 'for them, our node is one compose project among others',
       severity: 'error',
-      from: { path: '^(chaos/)?targets/' },
-      to: { path: '^(node|dashboard)/|^chaos/(lattice/|backends/(client|ports|ask-node)\\.ts$)' },
+      from: { path: '^targets/' },
+      to: { path: '^(node|dashboard|chaos/lattice)/' },
     },
     {
       name: 'dashboard-imports-types-and-schemas',
@@ -163,7 +203,7 @@ module.exports = {
     parser: 'swc',
     tsPreCompilationDeps: true,
     // The parser cannot read `await using`, and no rule concerns these tests.
-    exclude: '^test/(.*\\.system|package/endings|support/lab/lab-death)\\.ts$',
+    exclude: '^test/((?!lab/).*\\.system|package/endings|support/lab/lab-death)\\.ts$',
     doNotFollow: { path: 'node_modules' },
     enhancedResolveOptions: { extensions: ['.ts', '.js', '.json'] },
   },

@@ -38,6 +38,8 @@ async function buildPrograms(outdir: string): Promise<readonly string[]> {
     outdir,
     entryPoints: {
       main: 'scripts/lab-launcher.ts',
+      // In the same build, so that a plug-in shares its classes with the command and the session.
+      plugin: 'chaos/plugin.ts',
       session: 'chaos/session/main.ts',
       'lattice-subject': 'chaos/lattice/subject.ts',
       'reaper-process': 'chaos/backends/reaper-process.ts',
@@ -90,11 +92,12 @@ function manifestOf(imported: readonly string[]): object {
       '.': { types: './types/api/index.d.ts', default: './index.js' },
       './jest': { types: './types/api/jest.d.ts', default: './jest.js' },
       './lattice': { types: './types/lattice/api.d.ts', default: './lattice.js' },
+      './plugin': { types: './types/plugin.d.ts', default: './plugin.mjs' },
       './package.json': './package.json',
     },
     // For `moduleResolution: node10`, which does not read `exports`.
     types: 'types/api/index.d.ts',
-    typesVersions: { '*': { jest: ['types/api/jest.d.ts'], lattice: ['types/lattice/api.d.ts'] } },
+    typesVersions: { '*': { jest: ['types/api/jest.d.ts'], lattice: ['types/lattice/api.d.ts'], plugin: ['types/plugin.d.ts'] } },
     dependencies: Object.fromEntries(pinned.filter(([name]) => needed.includes(name))),
   };
 }

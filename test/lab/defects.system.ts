@@ -5,16 +5,10 @@
 import type { Fault } from '../../chaos/core/fault.ts';
 import type { Adapter } from '../../chaos/workloads/adapter/adapter-types.ts';
 import type { Target } from '../../chaos/core/target.ts';
-import { propertiesOf } from '../../chaos/core/scenario/file.ts';
-import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
-import { scheduled } from '../../chaos/core/scenario/scheduled.ts';
-import { select } from '../../chaos/core/scenario/selectors.ts';
-import { isolate } from '../../chaos/core/grudges.ts';
 import { targetOf } from '../../chaos/compose/open.ts';
 import { playOnce } from './play-once.ts';
 import { readDescription } from '../../chaos/compose/target.ts';
 import type { FaultKind } from '../../chaos/core/fault-kind.ts';
-import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { failedIn } from '../../chaos/core/run/shrink.ts';
 import type { Run } from '../../chaos/core/run/results.ts';
 
@@ -24,7 +18,7 @@ const EVERY = 3;
 const UNUSED_PORT = 9;
 
 const etcd = await readDescription('targets/etcd/target.yml');
-const freeze = scenarioOf('follower', (nodes) => ({ kind: 'freeze', nodes }));
+const freeze = { freeze: 'follower' };
 
 it('passes without a defect', async () => {
   expect((await play(targetOf(etcd), freeze)).results).toMatchObject({ verdict: 'pass', reasons: [] });
@@ -40,8 +34,7 @@ it.each([
 });
 
 it('is inconclusive if a kill misses', async () => {
-  const kill = scenarioOf('one', (nodes) => ({ kind: 'kill', nodes }));
-  expect(isUnproven(await play(withMissingFaults(targetOf(etcd)), kill))).toBe(true);
+  expect(isUnproven(await play(withMissingFaults(targetOf(etcd)), { kill: 'one' }))).toBe(true);
 });
 
 it('is inconclusive if a cut hits an unused port', async () => {
@@ -49,31 +42,13 @@ it('is inconclusive if a cut hits an unused port', async () => {
     ([name, one]) => [name, { ...one, ports: { ...one.ports, unused: UNUSED_PORT } }] as const,
   );
   const target = targetOf({ ...etcd, services: Object.fromEntries(services) });
-  const cut = scenarioOf('one', ([node = '']) => ({
-    kind: 'partition',
-    grudges: isolate(target.layout(null).nodes, node),
-    ports: ['unused'],
-    how: 'drop',
-  }));
-  expect(isUnproven(await play(target, cut))).toBe(true);
+  expect(isUnproven(await play(target, { isolate: 'one', ports: ['unused'] }))).toBe(true);
 });
 
-function scenarioOf(who: string, specOf: (nodes: readonly string[]) => FaultSpec): Scenario {
-  return scheduled({
-    name: 'planted-defect',
-    says: 'The lab notices a planted defect, and only that.',
-    ...propertiesOf([etcd, { except: { availability: 'only the defect is judged' } }]),
-    steps: (cast) =>
-      select(who, cast).map(({ nodes, ...leader }) => ({
-        ...leader,
-        at: 2_000,
-        holdMs: 1_000,
-        spec: specOf(nodes),
-      })),
-  });
-}
-
-function play(target: Target, scenario: Scenario): Promise<Run> {
+function play(target: Target, fault: object): Promise<Run> {
+  const steps = [{ ...fault, after: '2s', for: '1s' }];
+  const source = JSON.stringify({ name: 'defect', except: { availability: 'only the defect is judged' }, steps });
+  const scenario = target.parse(source, { file: 'defect', nodes: null });
   return playOnce({ target, scenario, backend: 'containers', seed: 1 });
 }
 

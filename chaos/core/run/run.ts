@@ -80,7 +80,7 @@ export function hasLostEngine({ backend, environment }: Pick<Results, 'backend' 
 class Running {
   readonly #options: RunOptions;
   readonly #runId = newRunId();
-  /** with the target's name, so that a user's scenario cannot pass for one of the lattice */
+  /** with the target's name, so that a user's scenario cannot pass for one of the built-in target */
   readonly #name: string;
   readonly #nodes: readonly string[];
   readonly #directory: string;

@@ -30,7 +30,7 @@ import {
   requireOtherImage,
 } from './image.ts';
 import { LatticeContainer, STATE_ROOT } from './node.ts';
-import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from '../../../backends/docker/lend-clocks.ts';
+import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from './lend-clocks.ts';
 import type { NetworkHooks } from '../../../backends/docker/network/network.ts';
 import { firstBytes } from './first-byte.ts';
 

@@ -9,7 +9,7 @@ import { patienceAmong, watchStart } from '../watch-start.ts';
 import { labelsOf } from '../../../backends/docker/engine.ts';
 import type { Container } from '../../../backends/docker/engine.ts';
 import { FAULTS_IMAGE } from '../../../backends/docker/image.ts';
-import { fakedClock } from '../../../backends/docker/lend-clocks.ts';
+import { fakedClock } from './lend-clocks.ts';
 import { ContainerNode } from '../../../backends/docker/node.ts';
 import type { NodeModules, NodeOptions } from '../../../backends/docker/node.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
