@@ -99,7 +99,8 @@ module.exports = {
       from: { path: '^chaos/api/', pathNot: TESTS },
       to: {
         dependencyTypesNot: ['core'],
-        pathNot: '^chaos/(api/|core/util/program\\.ts$|workloads/(adapter/adapter-types|custom/(host|types))\\.ts$)',
+        pathNot:
+          '^chaos/(api/|core/util/program\\.ts$|workloads/(adapter/adapter-types|custom/(host|types))\\.ts$)',
       },
     },
     ...LAB_LEVELS.map((level, i) => ({

@@ -97,7 +97,13 @@ function manifestOf(imported: readonly string[]): object {
     },
     // For `moduleResolution: node10`, which does not read `exports`.
     types: 'types/api/index.d.ts',
-    typesVersions: { '*': { jest: ['types/api/jest.d.ts'], lattice: ['types/lattice/api.d.ts'], plugin: ['types/plugin.d.ts'] } },
+    typesVersions: {
+      '*': {
+        jest: ['types/api/jest.d.ts'],
+        lattice: ['types/lattice/api.d.ts'],
+        plugin: ['types/plugin.d.ts'],
+      },
+    },
     dependencies: Object.fromEntries(pinned.filter(([name]) => needed.includes(name))),
   };
 }

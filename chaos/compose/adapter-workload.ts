@@ -1,5 +1,4 @@
 /** The workload of a target's adapter, or of its steady probe: from the first success to the final reads. */
-import { z } from 'zod';
 import { NotSteadyError } from '../core/lab.ts';
 import type { Lab } from '../core/lab.ts';
 import { pollProblem } from '../core/util/poll.ts';
@@ -7,7 +6,8 @@ import type { Clients, Workload } from '../core/workload.ts';
 import { READBACK } from '../workloads/adapter/adapter-lines.ts';
 import type { Readback } from '../workloads/adapter/adapter-lines.ts';
 import { AdapterClients } from '../workloads/adapter/clients.ts';
-import { ADAPTER_LANES, OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
+import { OF_BANK } from '../workloads/adapter/index.ts';
+import { adapterChecks } from './claims.ts';
 import type { TargetCluster } from './cluster.ts';
 import { ask, isOk } from './probe.ts';
 
@@ -20,15 +20,10 @@ const LATE_SUCCESS_LIMIT_MS = 10_000;
 const OVERWRITE_LIMIT_MS = 10_000;
 const LOOK_EVERY_MS = 200;
 
-/** @param whyNot why the target cannot test a claim; null: it can */
-export function adapterWorkload(whyNot = (_claim: string): string | null => null): Workload {
-  const schemaOf = (problem: string | null) =>
-    (problem === null ? z.boolean() : z.literal(false, problem)).optional();
+/** @param whyNot see `adapterChecks` */
+export function adapterWorkload(whyNot?: (claim: string) => string | null): Workload {
   return {
-    name: 'adapter',
-    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, schemaOf(whyNot(name))])),
-    lanes: ADAPTER_LANES,
-    checkers: (made) => OF_DATA.filter(({ name }) => name in made),
+    ...adapterChecks(whyNot),
     open: (lab, schedule) =>
       clientsOf(
         lab,

@@ -1,13 +1,45 @@
 /** What a target file, its scenarios and its gate may claim. */
 import { z } from 'zod';
 import { claimsOf, exceptSchema } from '../core/scenario/file.ts';
-import { Name } from '../core/util/files.ts';
+import { budgetOf } from '../core/history/properties.ts';
+import { Budget, Name } from '../core/util/files.ts';
+import type { Workload } from '../core/workload.ts';
+import { ADAPTER_LANES, OF_DATA } from '../workloads/adapter/index.ts';
 import { judging } from '../workloads/custom/index.ts';
-import { adapterWorkload } from './adapter-workload.ts';
-import { recoveryWorkload } from './recovery.ts';
+import { availability, recovery } from './times.ts';
 
-/** The workloads of every target file, without a user's own checks. */
-export const { workloads: WORKLOADS } = judging({ workloads: [recoveryWorkload(), adapterWorkload()] }, {});
+/** The workload of recovery, without its clients. */
+export const RECOVERY_CHECKS: Workload = {
+  name: 'recovery',
+  claims: {
+    availability: Budget.describe(
+      'longest time without an acknowledged write, or a call or probe that is ok',
+    ),
+    recovery: Budget.describe('longest time from the end of a fault until all nodes are ready and serve'),
+  },
+  // `recovery` judges every run; its claim only adds a budget.
+  checkers: (claims) => {
+    const outageMs = budgetOf(claims, 'availability');
+    return [...(outageMs === null ? [] : [availability(outageMs)]), recovery(budgetOf(claims, 'recovery'))];
+  },
+  open: () => null,
+};
+
+/** The adapter's workload, without its clients. @param whyNot why the target cannot test a claim; null: it can */
+export function adapterChecks(whyNot = (_claim: string): string | null => null): Workload {
+  const schemaOf = (problem: string | null) =>
+    (problem === null ? z.boolean() : z.literal(false, problem)).optional();
+  return {
+    name: 'adapter',
+    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, schemaOf(whyNot(name))])),
+    lanes: ADAPTER_LANES,
+    checkers: (made) => OF_DATA.filter(({ name }) => name in made),
+    open: () => null,
+  };
+}
+
+/** The workloads of every target file, without clients and without a user's own checks. */
+export const { workloads: WORKLOADS } = judging({ workloads: [RECOVERY_CHECKS, adapterChecks()] }, {});
 
 /** `false` withdraws a claim. `except` does the same with a reason. */
 export const CLAIMS = claimsOf({ workloads: WORKLOADS });

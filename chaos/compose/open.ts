@@ -1,4 +1,5 @@
 /** A target file as a target of the lab: each run gets a new copy of its compose project. */
+import path from 'node:path';
 import { inspect } from 'node:util';
 import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
@@ -52,7 +53,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
       const { services, servers } = schema.layout(nodes);
       const serving = [...services].flatMap(([name, [one = '']]) => (servers.includes(one) ? name : []));
       const scales = nodes === null ? [] : serving.map((name) => `.scale('${name}', ${nodes})`);
-      return `Lab.target(${inspect(description.file)})${scales.join('')}`;
+      return `Lab.target(${inspect(path.relative('', description.file))})${scales.join('')}`;
     },
     parse: (source, { file, nodes }) =>
       readScenario(file, description, { nodes: nodes ?? undefined }, source),

@@ -12,14 +12,13 @@ import type { Claims } from '../core/history/properties.ts';
 import { LimitExceededError } from '../core/lab.ts';
 import type { Lab } from '../core/lab.ts';
 import { errorMessage } from '../core/util/error-message.ts';
-import { Budget } from '../core/util/files.ts';
 import { pollProblem } from '../core/util/poll.ts';
 import type { Clients, FaultWatch, Injection, Workload } from '../core/workload.ts';
 import { isService, operationOf } from '../workloads/adapter/adapter-lines.ts';
 import { isCustom } from '../workloads/custom/history.ts';
+import { RECOVERY_CHECKS } from './claims.ts';
 import type { TargetCluster } from './cluster.ts';
 import { Serving } from './serving.ts';
-import { availability, recovery } from './times.ts';
 
 /** Guesses, all generous: a timeout should mean a broken target, not a slow machine. */
 const RECOVERY_LIMIT_MS = 60_000;
@@ -31,18 +30,7 @@ const LOOK_EVERY_MS = 200;
 /** @param stableMs how long the nodes must keep serving after a fault to count as recovered */
 export function recoveryWorkload(stableMs = STABLE_MS): Workload {
   return {
-    name: 'recovery',
-    claims: {
-      availability: Budget.describe(
-        'longest time without an acknowledged write, or a call or probe that is ok',
-      ),
-      recovery: Budget.describe('longest time from the end of a fault until all nodes are ready and serve'),
-    },
-    // `recovery` judges every run; its claim only adds a budget.
-    checkers: (claims) => {
-      const outageMs = budgetOf(claims, 'availability');
-      return [...(outageMs === null ? [] : [availability(outageMs)]), recovery(budgetOf(claims, 'recovery'))];
-    },
+    ...RECOVERY_CHECKS,
     open: (lab, { claims }) => new Recovery(lab, claims, stableMs),
   };
 }

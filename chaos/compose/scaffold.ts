@@ -3,7 +3,6 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
-import type { TargetFields } from '../api/types.ts';
 import { NODES_MAX } from '../core/fault-spec.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { Secrets } from '../core/util/secrets.ts';
@@ -28,8 +27,8 @@ export interface ScaffoldChoices {
 
 type ScaffoldOptions = ScaffoldChoices & Observing;
 
-/** The fields of a target that say how its project starts. */
-type Starting = Pick<TargetFields, 'profiles' | 'env-files' | 'env' | 'variables' | 'start-limit'>;
+/** The fields of a target that say how its project starts, not yet validated. */
+type Starting = Partial<Record<'profiles' | 'env-files' | 'env' | 'variables' | 'start-limit', unknown>>;
 
 /** Roles of well-known ports. */
 const ROLES: Readonly<Record<number, string>> = {

@@ -2,7 +2,8 @@
 import { preparationFor } from '../core/fault-kind.ts';
 import { OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
-import type { TargetSchema, Layout } from '../core/scenario/scenario.ts';
+import type { Layout } from '../core/scenario/scenario.ts';
+import type { TargetSchema } from '../core/scenario/target-schema.ts';
 import { VariableValues, WORKLOADS } from './claims.ts';
 import { extend } from '../workloads/custom/index.ts';
 import { adapterWorkload } from './adapter-workload.ts';

@@ -3,7 +3,8 @@ import type { Cluster, ClusterOptions, LabBackend } from './cluster.ts';
 import type { Secrets } from './util/secrets.ts';
 import type { Environment, TargetTexts } from './run/results.ts';
 import type { Schedule } from './nemesis/schedule.ts';
-import type { TargetSchema, Scenario } from './scenario/scenario.ts';
+import type { Scenario } from './scenario/scenario.ts';
+import type { TargetSchema } from './scenario/target-schema.ts';
 
 export interface Target extends TargetSchema, TargetTexts {
   /** as results name it; absent only in the program's built-in target, so that no other can pass for it */

@@ -1,12 +1,11 @@
 /** What the lattice's workloads share in a run: a client for every node, an observer, and the unique facts. */
 import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
-import { Serial } from '../core/util/serial.ts';
-import type { Lab } from '../core/lab.ts';
+import { Serial } from '../plugin.ts';
+import type { Lab, Schedule } from '../plugin.ts';
 import { Reachability } from './reachability.ts';
 import type { Member } from './member.ts';
 import { Observer } from './observer.ts';
-import type { Schedule } from '../core/nemesis/schedule.ts';
 import { Settings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
 import { Recorder } from './store/recorder.ts';

@@ -1,6 +1,5 @@
 /** The loops in which clients keep sending requests, and what those clients work with. */
-import type { History } from '../core/history/history.ts';
-import type { Time } from '../core/util/time.ts';
+import type { History, Time } from '../plugin.ts';
 import type { Member } from './member.ts';
 import type { Recorder } from './store/recorder.ts';
 

@@ -1,11 +1,10 @@
 /**
  * Polls the status of every running node and records every change. Failover times are read from these records.
  */
-import { errorMessage } from '../core/util/error-message.ts';
+import { errorMessage } from '../plugin.ts';
+import type { History, Time } from '../plugin.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import type { NodeClient } from './cluster/client.ts';
-import type { Time } from '../core/util/time.ts';
-import type { History } from '../core/history/history.ts';
 import type { Member } from './member.ts';
 import { OBSERVED } from './observations.ts';
 

@@ -1,5 +1,5 @@
 /** The Portuguese of the lattice's promises, claims and scenarios, for its reports. */
-import type { Translations } from '../report/translation.ts';
+import type { Translations } from '../plugin.ts';
 
 export const TRANSLATIONS: Translations = {
   // promises, and what the gate does not cover

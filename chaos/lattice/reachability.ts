@@ -5,10 +5,9 @@
 import type { SyncMode } from '../../node/protocol/events.ts';
 import { cutsLink, excuses, FaultWindows, isAnythingUnproven, isBlurred, isReachable } from './windows.ts';
 import type { FaultWindow } from './windows.ts';
-import { split } from '../core/grudges.ts';
+import { LAB, split } from '../plugin.ts';
+import type { Op, OpOf } from '../plugin.ts';
 import { limitMs } from './budgets.ts';
-import type { Op, OpOf } from '../core/history/op.ts';
-import { LAB } from '../core/history/events.ts';
 import type { Lung } from './cluster/lungs.ts';
 import { OBSERVED } from './observations.ts';
 

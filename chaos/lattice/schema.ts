@@ -1,8 +1,7 @@
 /** What the lattice adds to the scenario format: its nodes, its workloads, its faults and its settings. */
-import type { TargetSchema } from '../core/scenario/scenario.ts';
+import type { TargetSchema, Workload } from '../plugin.ts';
 import { problemOfActions } from './lungs/actions.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
-import type { Workload } from '../core/workload.ts';
 import { ledgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
 import { storeWorkload } from './store/workload.ts';

@@ -3,12 +3,10 @@
  * broken node and not a slow machine; budgets judge how fast it was.
  */
 import { isLinkedWithAll } from './cluster/linked.ts';
-import { poll } from '../core/util/poll.ts';
+import { LAB, LimitExceededError, poll } from '../plugin.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';
 import type { Member } from './member.ts';
-import { LimitExceededError } from '../core/lab.ts';
-import { LAB } from '../core/history/events.ts';
 import type { Context } from './context.ts';
 
 const STEADY_LIMIT_MS = 60_000;

@@ -1,6 +1,6 @@
 /** The module that `use(lattice)` names. The lab's process loads it, and gives it what the test has told its builder. */
 import path from 'node:path';
-import type { PluginModule } from '../session/subject.ts';
+import type { PluginModule } from '../plugin.ts';
 import { LATTICE_SERVICE } from './cluster/ports.ts';
 import { lattice } from './target.ts';
 

@@ -1,9 +1,6 @@
 /** The faults of a history as time windows, and what each kind excuses. All checkers use these same rules. */
-import type { FaultFacts } from '../core/fault-kind.ts';
-import { coversPort, Effect } from '../core/fault-spec.ts';
-import { isCut } from '../core/grudges.ts';
-import type { Op, OpOf } from '../core/history/op.ts';
-import { FAULT } from '../core/history/events.ts';
+import { coversPort, Effect, FAULT, isCut } from '../plugin.ts';
+import type { FaultFacts, Op, OpOf } from '../plugin.ts';
 
 export interface FaultWindow extends Omit<FaultFacts, 'label'> {
   readonly id: number;

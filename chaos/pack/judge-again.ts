@@ -14,7 +14,7 @@ import { judging } from '../workloads/custom/index.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../core/run/run-directory.ts';
 import { checkersOf, Judgement as HistoryJudgement } from '../core/run/judgement.ts';
-import type { TargetSchema } from '../core/scenario/scenario.ts';
+import type { TargetSchema } from '../core/scenario/target-schema.ts';
 import type { Target } from '../core/target.ts';
 import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
 import { differencesOfSteps, isSame } from './shipped.ts';

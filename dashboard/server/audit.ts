@@ -5,8 +5,7 @@
 import { z } from 'zod';
 import { isViolated } from '../room/model.ts';
 import type { TallyView } from '../room/model.ts';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
-import { poll } from '../../chaos/core/util/poll.ts';
+import { errorMessage, poll } from '../../chaos/plugin.ts';
 import type { Ledger, Report, Transfer } from '../../chaos/lattice/ledger/sites.ts';
 import { ISSUED } from './payers.ts';
 import type { Payers } from './payers.ts';

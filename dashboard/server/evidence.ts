@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { RoomEvent, RoomView } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
-import type { Op } from '../../chaos/core/history/op.ts';
+import type { Op } from '../../chaos/plugin.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import type { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { Clients } from './clients.ts';

@@ -2,19 +2,18 @@
  * Passes the control room's commands to the lab's nemesis, and shows the results on the page. It passes one at a time,
  * in the order of the requests, so that two faults never change one link at the same time.
  */
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import {
+  coversPort,
+  errorMessage,
+  isCut,
+  Nemesis,
+  Serial,
+  split,
+  standaloneLab,
+} from '../../chaos/plugin.ts';
+import type { ActiveFault, ClusterNode, Evidence, FaultSpec, History } from '../../chaos/plugin.ts';
 import type { CutLung, FaultRequest, FaultView, RoomEvent } from '../room/model.ts';
-import type { ClusterNode } from '../../chaos/core/cluster.ts';
-import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import { coversPort } from '../../chaos/core/fault-spec.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
-import { isCut, split } from '../../chaos/core/grudges.ts';
-import type { Evidence } from '../../chaos/core/fault.ts';
-import type { History } from '../../chaos/core/history/history.ts';
-import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
-import type { ActiveFault } from '../../chaos/core/nemesis/nemesis.ts';
-import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
-import { Serial } from '../../chaos/core/util/serial.ts';
 import { onLungs } from '../../chaos/lattice/cluster/lungs.ts';
 import { RoomRefusal } from './server.ts';
 

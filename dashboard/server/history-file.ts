@@ -2,8 +2,8 @@
 import { appendFileSync, mkdirSync, renameSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { History } from '../../chaos/core/history/history.ts';
-import { FILES } from '../../chaos/core/run/run-directory.ts';
+import { FILES } from '../../chaos/plugin.ts';
+import type { History } from '../../chaos/plugin.ts';
 
 /** A fault among five nodes adds about 1 KB. */
 const FILE_BYTES_MAX = 8 * 1024 * 1024;

@@ -5,18 +5,15 @@
  * However it ends (verdict, error, Ctrl-C), it closes its cluster first. If it is killed, the nodes end by themselves.
  */
 import { randomBytes } from 'node:crypto';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { endProcess, errorMessage, listenForInterrupts, NodeStartError } from '../../chaos/plugin.ts';
 import { figuresOf } from '../page/format.ts';
 import { buildPage } from '../build.ts';
 import type { PageFiles } from '../build.ts';
-import { NodeStartError } from '../../chaos/core/cluster.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { withFaults, openCluster } from '../../chaos/lattice/cluster/open.ts';
-import { endProcess } from '../../chaos/core/util/end-process.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
 import { gather } from './gathering.ts';
-import { listenForInterrupts } from '../../chaos/core/util/interrupt.ts';
 import { isCrowd, settingsFor } from './pace.ts';
 import { playTour } from './once.ts';
 import { openRoom, withLedger } from './open.ts';

@@ -2,10 +2,8 @@
 import { randomBytes } from 'node:crypto';
 import type { PageFiles } from '../build.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
-import type { Death } from '../../chaos/core/cluster.ts';
-import { LAB } from '../../chaos/core/history/events.ts';
-import { History } from '../../chaos/core/history/history.ts';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { errorMessage, History, LAB } from '../../chaos/plugin.ts';
+import type { Death } from '../../chaos/plugin.ts';
 import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import type { DemoWords } from './demo-words.ts';
 import { Feed } from './feed.ts';

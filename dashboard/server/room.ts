@@ -2,10 +2,8 @@
  * The control room behind the page: it watches a cluster, lets payers use its ledger, and carries out the page's
  * commands. Every event goes through `apply`, so the room and its pages build their views from the same events.
  */
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
-import type { History } from '../../chaos/core/history/history.ts';
-import type { Op } from '../../chaos/core/history/op.ts';
-import { poll } from '../../chaos/core/util/poll.ts';
+import { errorMessage, poll } from '../../chaos/plugin.ts';
+import type { History, Op } from '../../chaos/plugin.ts';
 import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import type { Command } from '../room/commands.ts';
 import type { ConflictView, Layout, RoomEvent, RoomView } from '../room/model.ts';

@@ -6,7 +6,7 @@ import http from 'node:http';
 import { once } from 'node:events';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { errorMessage } from '../../chaos/plugin.ts';
 import { Command } from '../room/commands.ts';
 import type { PageFiles } from '../build.ts';
 import type { Feed } from './feed.ts';

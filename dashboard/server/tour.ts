@@ -3,7 +3,7 @@
  * read it. Then it acts, measures, lets people look, and gives its verdict. A step fails if its claim did not hold in
  * time, or if the tally shows a violation. It is inconclusive if its fault was not proven.
  */
-import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { errorMessage } from '../../chaos/plugin.ts';
 import { isViolated, TOUR_STEPS } from '../room/model.ts';
 import type {
   Layout,

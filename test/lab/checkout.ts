@@ -13,7 +13,7 @@ import {
   INGREDIENTS,
   nodeImageOf,
 } from '../../chaos/lattice/cluster/containers/image.ts';
-import type { Backend } from '../../chaos/core/cluster.ts';
+import type { Backend } from '../../chaos/plugin.ts';
 import type { Build } from '../../chaos/lattice/target.ts';
 import { edited, pointsIn } from '../../chaos/lattice/byzantine/edits.ts';
 import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';

@@ -2,15 +2,9 @@
  * Tests the lab on etcd: plants a defect between the lab and the target, which the lab must notice. The same
  * experiment runs first without a defect, because otherwise a lab that fails everything would score best.
  */
-import type { Fault } from '../../chaos/core/fault.ts';
-import type { Adapter } from '../../chaos/workloads/adapter/adapter-types.ts';
-import type { Target } from '../../chaos/core/target.ts';
-import { targetOf } from '../../chaos/compose/open.ts';
+import { failedIn, readDescription, targetOf } from '../../chaos/plugin.ts';
+import type { Adapter, Fault, FaultKind, Run, Target } from '../../chaos/plugin.ts';
 import { playOnce } from './play-once.ts';
-import { readDescription } from '../../chaos/compose/target.ts';
-import type { FaultKind } from '../../chaos/core/fault-kind.ts';
-import { failedIn } from '../../chaos/core/run/shrink.ts';
-import type { Run } from '../../chaos/core/run/results.ts';
 
 /** A planted defect treats the nth request differently: every nth write, or the nth read of a key. */
 const EVERY = 3;
@@ -47,7 +41,11 @@ it('is inconclusive if a cut hits an unused port', async () => {
 
 function play(target: Target, fault: object): Promise<Run> {
   const steps = [{ ...fault, after: '2s', for: '1s' }];
-  const source = JSON.stringify({ name: 'defect', except: { availability: 'only the defect is judged' }, steps });
+  const source = JSON.stringify({
+    name: 'defect',
+    except: { availability: 'only the defect is judged' },
+    steps,
+  });
   const scenario = target.parse(source, { file: 'defect', nodes: null });
   return playOnce({ target, scenario, backend: 'containers', seed: 1 });
 }

@@ -9,9 +9,8 @@
  */
 import { randomInt } from 'node:crypto';
 import path from 'node:path';
-import type { Backend } from '../../chaos/core/cluster.ts';
-import { failedIn } from '../../chaos/core/run/shrink.ts';
-import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
+import { failedIn } from '../../chaos/plugin.ts';
+import type { Backend, Scenario } from '../../chaos/plugin.ts';
 import { GATE } from '../../chaos/lattice/scenarios/index.ts';
 import { lattice, type Build } from '../../chaos/lattice/target.ts';
 import { withCheckout } from './checkout.ts';

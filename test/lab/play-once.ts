@@ -1,8 +1,7 @@
 /** One round of a scenario. Its report stays in chaos-results. */
 import path from 'node:path';
-import type { Run } from '../../chaos/core/run/results.ts';
-import type { RunOptions } from '../../chaos/core/run/run.ts';
-import { runAndReport } from '../../chaos/report/write.ts';
+import { runAndReport } from '../../chaos/plugin.ts';
+import type { Run, RunOptions } from '../../chaos/plugin.ts';
 
 export function playOnce(
   options: Pick<RunOptions, 'target' | 'scenario' | 'backend' | 'seed'>,

@@ -6,7 +6,7 @@ import { staysUp } from '../stays-up.ts';
 import type { Properties } from '../history/properties.ts';
 import { Tally } from '../history/tally.ts';
 import type { Measurement } from '../lab.ts';
-import type { TargetSchema } from '../scenario/scenario.ts';
+import type { TargetSchema } from '../scenario/target-schema.ts';
 import type { Op } from '../history/op.ts';
 import { LAB } from '../history/events.ts';
 

@@ -1,10 +1,7 @@
 /** A scenario: a schedule made from a seed, and the properties that the run must have. */
-import type { z } from 'zod';
-import type { FaultKind } from '../fault-kind.ts';
 import type { FaultSpec } from '../fault-spec.ts';
-import type { Workload } from '../workload.ts';
 import type { Properties } from '../history/properties.ts';
-import type { Schedule, Step } from '../nemesis/schedule.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
 
 export interface Scenario extends Properties {
   readonly name: string;
@@ -42,18 +39,4 @@ export interface Layout {
   readonly services: ReadonlyMap<string, readonly string[]>;
   /** the roles of all ports */
   readonly ports: readonly string[];
-}
-
-/** The part of a target that gives a scenario file its meaning. */
-export interface TargetSchema {
-  /** @param nodes how many serve clients; null: the target's default */
-  layout(nodes: number | null): Layout;
-  /** the kinds of fault, which give the verbs. Of two with the same name, the later one counts */
-  readonly faults: readonly FaultKind[];
-  /** in the order in which they start; they bring the claims and the checkers */
-  readonly workloads: readonly Workload[];
-  /** further fields of a file, which the workloads find in the schedule */
-  readonly settings?: z.ZodRawShape;
-  /** @returns why the target cannot play these steps of one round; null: it can */
-  problemOf?(steps: readonly Step[]): string | null;
 }

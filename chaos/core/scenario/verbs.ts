@@ -1,7 +1,7 @@
 /** The verbs of a target's scenario files: those of its kinds of fault, and the actions of its workloads. */
 import type { FaultKind } from '../fault-kind.ts';
 import { fieldsOf } from '../fault-kind.ts';
-import type { TargetSchema } from './scenario.ts';
+import type { TargetSchema } from './target-schema.ts';
 import type { Verb } from './verb.ts';
 import { faultVerb } from './verb.ts';
 

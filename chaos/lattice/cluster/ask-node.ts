@@ -1,7 +1,7 @@
 /** Single requests that a fault sends to a node, each over its own connection. */
 import http from 'node:http';
-import { ANSWER_LIMIT_MS } from '../../core/cluster.ts';
-import type { Answer } from '../../core/cluster.ts';
+import { ANSWER_LIMIT_MS } from '../../plugin.ts';
+import type { Answer } from '../../plugin.ts';
 import { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 

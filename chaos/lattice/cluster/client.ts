@@ -19,8 +19,7 @@ import {
 import { BackupReader } from '../../../node/protocol/backup/format.ts';
 import { pathOf } from '../../../node/protocol/state/merkle.ts';
 import type { SignedRecord } from '../../../node/protocol/state/record.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
-import { jsonOrText } from '../../core/util/json.ts';
+import { errorMessage, jsonOrText } from '../../plugin.ts';
 
 export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | 'conflict'> {
   /** the winner is a delete */

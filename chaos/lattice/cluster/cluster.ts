@@ -1,5 +1,5 @@
 /** What the lattice's three backends add to a cluster: how to talk to its nodes. */
-import type { Cluster, ClusterNode, ClusterOptions, Preparation } from '../../core/cluster.ts';
+import type { Cluster, ClusterNode, ClusterOptions, Preparation } from '../../plugin.ts';
 import type { NodeClient } from './client.ts';
 
 export interface LatticeCluster extends Cluster {

@@ -1,6 +1,6 @@
 /** The lattice's ports have the names of its lungs as roles. */
-import type { OnPorts } from '../../core/fault-spec.ts';
-import { coversPort } from '../../core/fault-spec.ts';
+import { coversPort } from '../../plugin.ts';
+import type { OnPorts } from '../../plugin.ts';
 
 /** The two ways between nodes, each with a port of its own. */
 export type Lung = 'p2p' | 'http';

@@ -2,9 +2,8 @@
  * Opens the lattice in any backend. A backend's code is loaded only when it is used: testcontainers alone takes half a
  * second.
  */
-import type { Backend, LabBackend } from '../../core/cluster.ts';
-import type { Injector } from '../../core/fault-kind.ts';
-import { injectorOf } from '../../core/fault-kind.ts';
+import { injectorOf } from '../../plugin.ts';
+import type { Backend, Injector, LabBackend } from '../../plugin.ts';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import type { LatticeCluster, LatticeNode, LatticeOptions } from './cluster.ts';
 import type { ContainerCluster } from './containers/cluster.ts';

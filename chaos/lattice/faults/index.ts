@@ -1,8 +1,6 @@
 /** The kinds of fault of the lattice: the built-in ones, and its own. */
-import type { FaultKind } from '../../core/fault-kind.ts';
-import { preparationFor } from '../../core/fault-kind.ts';
-import type { FaultSpec } from '../../core/fault-spec.ts';
-import { BUILT_IN_FAULTS } from '../../faults/index.ts';
+import { BUILT_IN_FAULTS, preparationFor } from '../../plugin.ts';
+import type { FaultKind, FaultSpec } from '../../plugin.ts';
 import type { LatticePreparation } from '../cluster/cluster.ts';
 import { lungsOf } from '../cluster/lungs.ts';
 import { liar } from './liar.ts';

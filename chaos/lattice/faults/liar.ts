@@ -4,11 +4,8 @@
  */
 import { z } from 'zod';
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
-import type { FaultKind } from '../../core/fault-kind.ts';
-import type { SpecOf } from '../../core/fault-spec.ts';
-import type { Check } from '../../core/fault.ts';
-import { poll } from '../../core/util/poll.ts';
-import { StepFault } from '../../faults/parts/steps.ts';
+import { poll, StepFault } from '../../plugin.ts';
+import type { Check, FaultKind, SpecOf } from '../../plugin.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';

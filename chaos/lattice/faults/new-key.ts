@@ -2,13 +2,9 @@
  * Gives the whole cluster a new key while it runs, as an operator does: add the new key, use it, and remove the old one
  * when the fault is lifted. No node may be disturbed by it.
  */
-import type { ClusterNode } from '../../core/cluster.ts';
-import type { FaultKind } from '../../core/fault-kind.ts';
-import type { FaultSpec } from '../../core/fault-spec.ts';
-import type { Check } from '../../core/fault.ts';
-import { poll } from '../../core/util/poll.ts';
+import { poll, StepFault } from '../../plugin.ts';
+import type { Check, ClusterNode, FaultKind, FaultSpec } from '../../plugin.ts';
 import type { KeyStep } from '../cluster/cluster.ts';
-import { StepFault } from '../../faults/parts/steps.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

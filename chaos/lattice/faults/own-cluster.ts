@@ -1,6 +1,5 @@
 /** The lattice's own faults need real nodes that the lab has started. */
-import type { Cluster } from '../../core/cluster.ts';
-import type { FaultSpec } from '../../core/fault-spec.ts';
+import type { Cluster, FaultSpec } from '../../plugin.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import type { ProcessCluster } from '../cluster/processes/cluster.ts';
 

@@ -7,12 +7,8 @@ import { once } from 'node:events';
 import net from 'node:net';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { P2P_PORT } from '../cluster/ports.ts';
-import { NodeStartError } from '../../core/cluster.ts';
-import type { ClusterNode } from '../../core/cluster.ts';
-import type { FaultKind } from '../../core/fault-kind.ts';
-import type { NodesSpec } from '../../core/fault-spec.ts';
-import { StepFault } from '../../faults/parts/steps.ts';
-import { onEach } from '../../faults/parts/together.ts';
+import { NodeStartError, onEach, StepFault } from '../../plugin.ts';
+import type { ClusterNode, FaultKind, NodesSpec } from '../../plugin.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

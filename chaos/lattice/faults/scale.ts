@@ -1,11 +1,8 @@
 /** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
 import { z } from 'zod';
-import type { FaultKind } from '../../core/fault-kind.ts';
-import { NODES_MAX } from '../../core/fault-spec.ts';
-import type { SpecOf } from '../../core/fault-spec.ts';
-import type { Check } from '../../core/fault.ts';
+import { NODES_MAX, StepFault } from '../../plugin.ts';
+import type { Check, FaultKind, SpecOf } from '../../plugin.ts';
 import { answers } from '../cluster/ask-node.ts';
-import { StepFault } from '../../faults/parts/steps.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

@@ -6,15 +6,11 @@
  *           older version need not read the state of a newer one
  */
 import { z } from 'zod';
-import type { Check } from '../../core/fault.ts';
+import { nodes, StepFault } from '../../plugin.ts';
+import type { Check, Cluster, FaultKind, SpecOf } from '../../plugin.ts';
 import { answers } from '../cluster/ask-node.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { NODE_IMAGE } from '../cluster/containers/image.ts';
-import type { Cluster } from '../../core/cluster.ts';
-import type { FaultKind } from '../../core/fault-kind.ts';
-import type { SpecOf } from '../../core/fault-spec.ts';
-import { nodes } from '../../core/fault-spec.ts';
-import { StepFault } from '../../faults/parts/steps.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

@@ -2,13 +2,11 @@
  * Judges the ledger by what its clients were told, and by the balances that its sites report. It shares no code with
  * the ledger, and reads none of its entries.
  */
-import { judged, sometimes } from '../../core/checker.ts';
-import type { Checker, Finding, Violation } from '../../core/checker.ts';
+import { Calls, judged, sometimes } from '../../plugin.ts';
+import type { Checker, Finding, Op, OpOf, Violation } from '../../plugin.ts';
 import { cutsLink, FaultWindows } from '../windows.ts';
 import type { FaultWindow } from '../windows.ts';
 import { Reachability } from '../reachability.ts';
-import type { Op, OpOf } from '../../core/history/op.ts';
-import { Calls } from '../../core/history/call.ts';
 import { LEDGER, homeOf, paymentOf } from './ops.ts';
 import type { Payment } from './ops.ts';
 

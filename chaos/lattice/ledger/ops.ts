@@ -1,8 +1,7 @@
 /** The operations of a history in which clients use the ledger. Amounts are centavos. */
 import { z } from 'zod';
-import { callType } from '../../core/history/call.ts';
-import type { Call, Outcome } from '../../core/history/call.ts';
-import { eventType, ShortText as name, Timestamp } from '../../core/history/op.ts';
+import { callType, eventType, ShortText as name, Timestamp } from '../../plugin.ts';
+import type { Call, Outcome } from '../../plugin.ts';
 
 const list = <T extends z.ZodType>(item: T) => z.array(item).max(100).readonly();
 

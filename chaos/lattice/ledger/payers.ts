@@ -3,15 +3,19 @@
  * same money at all sites at once. Ids are repeated at any site, also with other content, and until they have an
  * outcome.
  */
-import { jsonOrText } from '../../core/util/json.ts';
-import { poll } from '../../core/util/poll.ts';
-import { oneOf, shuffled } from '../../core/util/seeded.ts';
-import type { Hold } from '../../core/workload.ts';
-import { LimitExceededError, ScenarioUnsupportedError } from '../../core/lab.ts';
+import {
+  jsonOrText,
+  LAB,
+  LimitExceededError,
+  oneOf,
+  poll,
+  ScenarioUnsupportedError,
+  shuffled,
+} from '../../plugin.ts';
+import type { Hold } from '../../plugin.ts';
 import { Loops } from '../loops.ts';
 import { Ledger, TWO_SITES } from './sites.ts';
 import type { LedgerProcess, Report, Transfer } from './sites.ts';
-import { LAB } from '../../core/history/events.ts';
 import { LEDGER, PAY, homeOf, completionOf } from './ops.ts';
 import type { Payment } from './ops.ts';
 import type { Context } from '../context.ts';

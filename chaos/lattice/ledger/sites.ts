@@ -11,11 +11,15 @@ import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
 import { freePorts } from '../cluster/processes/free-ports.ts';
 import { TcpProxy } from '../cluster/processes/proxy.ts';
-import { makeScratchDirectory, removeLabDirectory } from '../../backends/processes/run-file.ts';
-import { endOfLog, NodeStartError } from '../../core/cluster.ts';
-import type { Death } from '../../core/cluster.ts';
-import { poll } from '../../core/util/poll.ts';
-import { allOrFirstError } from '../../core/util/settle.ts';
+import {
+  allOrFirstError,
+  endOfLog,
+  makeScratchDirectory,
+  NodeStartError,
+  poll,
+  removeLabDirectory,
+} from '../../plugin.ts';
+import type { Death } from '../../plugin.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import type { Payment } from './ops.ts';
 

@@ -1,6 +1,6 @@
 /** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
-import { outcomeLane } from '../../core/lane.ts';
-import type { Workload } from '../../core/workload.ts';
+import { outcomeLane } from '../../plugin.ts';
+import type { Workload } from '../../plugin.ts';
 import { contextOf } from '../context.ts';
 import { Claim } from '../settings.ts';
 import { keepWriting } from '../steps.ts';

@@ -1,9 +1,7 @@
 /** What an operator or an intruder does to the lungs in a scenario, by their verb. */
 import { z } from 'zod';
-import { namedBy } from '../../core/fault-spec.ts';
-import type { Hold } from '../../core/workload.ts';
-import { endOf } from '../../core/nemesis/schedule.ts';
-import type { ActionStep, Step } from '../../core/nemesis/schedule.ts';
+import { endOf, namedBy } from '../../plugin.ts';
+import type { ActionStep, Hold, Step } from '../../plugin.ts';
 import { intrude } from './probes/intruder.ts';
 import { settle } from './settle.ts';
 import { measureTraffic } from './traffic.ts';

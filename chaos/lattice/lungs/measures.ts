@@ -2,8 +2,8 @@
  * What is measured of a single fault, while it is in force and when it is lifted. Faults that overlap others are not
  * measured, because their times would mean nothing. Checkers compare the times with their budgets.
  */
-import type { FaultSpec } from '../../core/fault-spec.ts';
-import { isCut } from '../../core/grudges.ts';
+import { isCut } from '../../plugin.ts';
+import type { FaultSpec } from '../../plugin.ts';
 import { BUDGETS_MS, modeAfterCut } from '../budgets.ts';
 import { lungsOf } from '../cluster/lungs.ts';
 import { until } from '../steps.ts';

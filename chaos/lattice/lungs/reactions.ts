@@ -1,9 +1,8 @@
 /**
  * Watches how the nodes react to each fault: their modes, the lung that carries, and the probes that go with the fault.
  */
-import { allOrFirstError } from '../../core/util/settle.ts';
-import type { Claims } from '../../core/history/properties.ts';
-import type { Injection } from '../../core/workload.ts';
+import { allOrFirstError } from '../../plugin.ts';
+import type { Claims, Injection } from '../../plugin.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { ask } from './probes/probe.ts';
 import type { ProbeSteps } from './probes/probe.ts';

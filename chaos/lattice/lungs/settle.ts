@@ -2,7 +2,7 @@
  * Keeps a fault in force until the nodes have reacted to it, or their limit is over. So a fault can be short on a quiet
  * machine, a busy one gets its time, and a node that never reacts is seen not to. The checkers judge afterwards.
  */
-import { poll } from '../../core/util/poll.ts';
+import { poll } from '../../plugin.ts';
 import { LARGEST } from '../keys.ts';
 import type { Member } from '../member.ts';
 import type { Context } from '../context.ts';

@@ -5,8 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
-import { poll } from '../../core/util/poll.ts';
+import { errorMessage, poll } from '../../plugin.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
 import type { Traffic } from '../observations.ts';

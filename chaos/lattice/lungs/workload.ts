@@ -4,13 +4,10 @@
  */
 import { isLinkedWithAll } from '../cluster/linked.ts';
 import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
-import { budgetOf } from '../../core/history/properties.ts';
-import type { Action, Clients, FaultWatch, Injection, Workload } from '../../core/workload.ts';
-import type { ActionStep } from '../../core/nemesis/schedule.ts';
+import { budgetOf, Duration, LAB } from '../../plugin.ts';
+import type { Action, ActionStep, Claims, Clients, FaultWatch, Injection, Workload } from '../../plugin.ts';
 import { ACTIONS } from './actions.ts';
 import { z } from 'zod';
-import type { Claims } from '../../core/history/properties.ts';
-import { Duration } from '../../core/util/files.ts';
 import { OBSERVED } from '../observations.ts';
 import { budgets } from './checkers/budgets.ts';
 import { carried } from './checkers/carried.ts';
@@ -23,7 +20,6 @@ import { Reactions } from './reactions.ts';
 import { Claim } from '../settings.ts';
 import { contextOf } from '../context.ts';
 import { keepWriting, until, untilSeen, writeFresh } from '../steps.ts';
-import { LAB } from '../../core/history/events.ts';
 import type { Context } from '../context.ts';
 
 const RETURN_LIMIT_MS = 60_000;

@@ -1,5 +1,5 @@
 /** Busy processes beside every node: forty in all, however many nodes there are. */
-import { scheduled } from '../../core/scenario/scheduled.ts';
+import { scheduled } from '../../plugin.ts';
 
 export const busyMachine = scheduled({
   name: 'busy-machine',

@@ -1,15 +1,13 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
-import { NODES_MAX } from '../../core/fault-spec.ts';
-import { BadFileError } from '../../core/util/files.ts';
+import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from '../../plugin.ts';
+import type { Scenario } from '../../plugin.ts';
 import { busyMachine } from './busy-machine.ts';
-import { readScenarioFile, scenarioOf } from '../../core/scenario/file.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
 import { ledgerRandom } from './ledger-random.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
-import type { Scenario } from '../../core/scenario/scenario.ts';
 
 /** Every change has to pass these. */
 const QUICK = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);

@@ -1,9 +1,6 @@
 /** Random faults under the ledger's clients. Every second round is one that aims at the ledger. */
-import { split } from '../../core/grudges.ts';
-import { oneOf } from '../../core/util/seeded.ts';
-import { drawFaults } from '../../faults/draw.ts';
-import { scheduled } from '../../core/scenario/scheduled.ts';
-import type { PlanContext, Planned } from '../../core/scenario/scheduled.ts';
+import { drawFaults, oneOf, scheduled, split } from '../../plugin.ts';
+import type { PlanContext, Planned } from '../../plugin.ts';
 import { TWO_SITES } from '../ledger/sites.ts';
 
 /** Long enough for a site to find the other one unreachable. */

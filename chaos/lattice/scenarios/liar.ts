@@ -1,7 +1,6 @@
 /** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
 import { LIE_NAMES } from '../../../sim/lies/table.ts';
-import { shuffled } from '../../core/util/seeded.ts';
-import { scheduled } from '../../core/scenario/scheduled.ts';
+import { scheduled, shuffled } from '../../plugin.ts';
 
 /** Long enough for a session with each honest node. */
 const EACH_MS = 3_000;

@@ -1,6 +1,5 @@
 /** Random faults drawn from a seed, for any duration, under many writes. */
-import { drawFaults } from '../../faults/draw.ts';
-import { scheduled } from '../../core/scenario/scheduled.ts';
+import { drawFaults, scheduled } from '../../plugin.ts';
 
 export const random = scheduled({
   name: 'random',

@@ -1,8 +1,6 @@
 /** The steps of `rolling-restart`, in a cluster that starts from an image that the user names. */
-import { ScenarioUnsupportedError } from '../../core/lab.ts';
-import type { Scenario } from '../../core/scenario/scenario.ts';
-import { scheduled } from '../../core/scenario/scheduled.ts';
-import { UsageError } from '../../core/util/usage-error.ts';
+import { ScenarioUnsupportedError, scheduled, UsageError } from '../../plugin.ts';
+import type { Scenario } from '../../plugin.ts';
 
 /** @param from null: the scenario can judge and replay a run, but cannot schedule one */
 export function rollingUpgrade(from: string | null): Scenario {

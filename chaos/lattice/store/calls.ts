@@ -1,7 +1,6 @@
 /** The calls of the store's clients, as a history has them. A label stands for a value; a delete has null instead. */
 import { z } from 'zod';
-import { callType } from '../../core/history/call.ts';
-import { ShortText, Timestamp } from '../../core/history/op.ts';
+import { callType, ShortText, Timestamp } from '../../plugin.ts';
 
 export const key = z.string().max(512);
 export const label = ShortText.nullable();

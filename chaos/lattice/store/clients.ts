@@ -3,7 +3,7 @@
  * end, whatever faults do. A script that hangs holds up no other. It misses its own turns, so the load falls when
  * the machine is slow.
  */
-import { allOrFirstError } from '../../core/util/settle.ts';
+import { allOrFirstError } from '../../plugin.ts';
 import type { Pace } from '../settings.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';

@@ -3,10 +3,9 @@ import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
 import type { PutOptions } from '../../../client/index.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { FoundEntry, Store } from '../cluster/client.ts';
-import type { History } from '../../core/history/history.ts';
+import type { CallType, History } from '../../plugin.ts';
 import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
 import type { Member } from '../member.ts';
-import type { CallType } from '../../core/history/call.ts';
 import { STORE } from './calls.ts';
 import type { Found, Tries } from './calls.ts';
 

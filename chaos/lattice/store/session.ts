@@ -2,9 +2,8 @@
  * What one run of a script can do. It has keys of its own, and each step waits until its node runs. So a step may come
  * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
  */
-import { allOrFirstError } from '../../core/util/settle.ts';
-import type { CallType } from '../../core/history/call.ts';
-import { shuffled } from '../../core/util/seeded.ts';
+import { allOrFirstError, shuffled } from '../../plugin.ts';
+import type { CallType } from '../../plugin.ts';
 import type { Member } from '../member.ts';
 import type { BatchOptions, Client, NotDone, WriteOptions, Written } from './recorder.ts';
 import type { ClientModules } from '../loops.ts';

@@ -6,13 +6,11 @@
  * cut holds back, and finds all that arrive together with one listing.
  */
 import { FACT_PREFIX } from '../keys.ts';
-import { poll } from '../../core/util/poll.ts';
-import { oneOf } from '../../core/util/seeded.ts';
+import { FAULT, oneOf, poll } from '../../plugin.ts';
 import { Loops } from '../loops.ts';
 import type { Member } from '../member.ts';
 import type { WriteOptions } from './recorder.ts';
 import type { ClientModules } from '../loops.ts';
-import { FAULT } from '../../core/history/events.ts';
 import { OBSERVED } from '../observations.ts';
 
 export interface UniqueFactsOptions {

@@ -5,7 +5,7 @@
 import { LatticeError } from '../../../client/index.ts';
 import type { Change } from '../../../client/index.ts';
 import type { HttpCalls } from '../cluster/client.ts';
-import { poll } from '../../core/util/poll.ts';
+import { poll } from '../../plugin.ts';
 import { labelOf } from '../keys.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';

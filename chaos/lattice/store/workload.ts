@@ -2,7 +2,7 @@
  * The workload `store`: clients use the whole API of every node, and a model judges the answers. The clients never
  * pause, so the states of the nodes are compared only at the end.
  */
-import type { Workload } from '../../core/workload.ts';
+import type { Workload } from '../../plugin.ts';
 import { closeContext, contextOf } from '../context.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { BUDGETS_MS } from '../budgets.ts';

@@ -1,5 +1,5 @@
 /** The writes of single keys that a call of the store makes. */
-import type { Call } from '../../core/history/call.ts';
+import type { Call } from '../../plugin.ts';
 import { STORE } from './calls.ts';
 
 /** One key of a put, a delete or a batch. */

@@ -6,7 +6,7 @@ import type { Claims } from '../../core/history/properties.ts';
 import { outcomeLane } from '../../core/lane.ts';
 import { checkersOf } from '../../core/run/judgement.ts';
 import { claimsOf } from '../../core/scenario/file.ts';
-import type { TargetSchema } from '../../core/scenario/scenario.ts';
+import type { TargetSchema } from '../../core/scenario/target-schema.ts';
 import { verbsOf } from '../../core/scenario/verbs.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { BadFileError, Budget, Duration, Name } from '../../core/util/files.ts';

@@ -2,7 +2,7 @@
 import axios from 'axios';
 import type { LieName } from '../../../sim/lies/table.ts';
 import { StatusResponse } from '../../../node/http/schemas.ts';
-import { poll } from '../../../chaos/core/util/poll.ts';
+import { poll } from '../../../chaos/plugin.ts';
 import type { ContainerCluster } from '../../../chaos/lattice/cluster/containers/cluster.ts';
 import type { ProcessCluster } from '../../../chaos/lattice/cluster/processes/cluster.ts';
 import type { Guest } from '../../../chaos/lattice/cluster/cluster.ts';

@@ -1,8 +1,8 @@
 /** Lets one adversary attack a new cluster. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { NodeStartError, type Backend } from '../../../chaos/core/cluster.ts';
-import { newRunId } from '../../../chaos/core/run/run-directory.ts';
+import { newRunId, NodeStartError } from '../../../chaos/plugin.ts';
+import type { Backend } from '../../../chaos/plugin.ts';
 import { openCluster } from '../../../chaos/lattice/cluster/open.ts';
 import type { Build } from '../../../chaos/lattice/target.ts';
 import type { Adversary } from './adversary.ts';

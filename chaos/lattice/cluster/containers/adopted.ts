@@ -3,12 +3,18 @@
  * its own, and leaves them as they were. Only the side containers belong to the lab.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { BackendUnavailableError } from '../../../core/cluster.ts';
-import { poll } from '../../../core/util/poll.ts';
-import { allOrFirstError } from '../../../core/util/settle.ts';
+import {
+  allOrFirstError,
+  BackendUnavailableError,
+  connectEngine,
+  executeIn,
+  FAULTS_IMAGE,
+  inspectImage,
+  poll,
+  PROJECT_LABEL,
+  SERVICE_LABEL,
+} from '../../../plugin.ts';
 import { LATTICE_SERVICE } from '../ports.ts';
-import { connectEngine, executeIn, PROJECT_LABEL, SERVICE_LABEL } from '../../../backends/docker/engine.ts';
-import { FAULTS_IMAGE, inspectImage } from '../../../backends/docker/image.ts';
 import { ContainerCluster } from './cluster.ts';
 
 export interface ComposeClusterOptions {

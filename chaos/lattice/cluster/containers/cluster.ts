@@ -6,21 +6,23 @@ import path from 'node:path';
 import { Wait } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { parse } from 'yaml';
-import { NodeStartError } from '../../../core/cluster.ts';
-import type { Capability } from '../../../core/cluster.ts';
-import { FaultError } from '../../../core/fault.ts';
-import { BadFileError } from '../../../core/util/files.ts';
-import { Serial } from '../../../core/util/serial.ts';
-import { allOrFirstError } from '../../../core/util/settle.ts';
+import {
+  allOrFirstError,
+  BadFileError,
+  cloneContainer,
+  ComposeCluster,
+  connectEngine,
+  ensureFaultsImage,
+  FaultError,
+  labelsOf,
+  NodeStartError,
+  NUMBER_LABEL,
+  runToEnd,
+  Serial,
+} from '../../../plugin.ts';
+import type { Capability, Changes, Inspection, NetworkHooks, Replica } from '../../../plugin.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
 import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
-import { cloneContainer } from '../../../backends/docker/clone.ts';
-import type { Changes } from '../../../backends/docker/clone.ts';
-import { ComposeCluster } from '../../../backends/docker/cluster.ts';
-import type { Replica } from '../../../backends/docker/cluster.ts';
-import { connectEngine, labelsOf, NUMBER_LABEL, runToEnd } from '../../../backends/docker/engine.ts';
-import type { Inspection } from '../../../backends/docker/engine.ts';
-import { ensureFaultsImage } from '../../../backends/docker/image.ts';
 import {
   CHECKOUT,
   ensureGuestImage,
@@ -31,7 +33,6 @@ import {
 } from './image.ts';
 import { LatticeContainer, STATE_ROOT } from './node.ts';
 import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from './lend-clocks.ts';
-import type { NetworkHooks } from '../../../backends/docker/network/network.ts';
 import { firstBytes } from './first-byte.ts';
 
 /** Larger clusters grow in waves. When fifty nodes started together on a busy machine, one did not answer in time. */

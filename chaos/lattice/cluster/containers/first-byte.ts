@@ -1,7 +1,5 @@
 /** Proves a delay between nodes by the time to the first byte of a new connection. */
-import type { ContainerNode } from '../../../backends/docker/node.ts';
-import type { DelaySpec } from '../../../core/cluster.ts';
-import type { Check } from '../../../core/fault.ts';
+import type { Check, ContainerNode, DelaySpec } from '../../../plugin.ts';
 import { lungsOf } from '../lungs.ts';
 import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 

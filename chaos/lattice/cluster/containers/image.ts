@@ -3,8 +3,7 @@ import { createHash } from 'node:crypto';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { ensureImage, inspectImage } from '../../../backends/docker/image.ts';
-import { BackendUnavailableError } from '../../../core/cluster.ts';
+import { BackendUnavailableError, ensureImage, inspectImage } from '../../../plugin.ts';
 
 export const CHECKOUT = fileURLToPath(new URL('../../../../', import.meta.url));
 export const NODE_IMAGE = nodeImageOf();

@@ -3,10 +3,8 @@
  * gives every node the library and holds the files that set its time.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import type { NodeClock } from '../../../core/cluster.ts';
-import { BackendUnavailableError } from '../../../core/cluster.ts';
-import { labelsOf, runOnce } from '../../../backends/docker/engine.ts';
-import { FAULTS_IMAGE } from '../../../backends/docker/image.ts';
+import { BackendUnavailableError, FAULTS_IMAGE, labelsOf, runOnce } from '../../../plugin.ts';
+import type { NodeClock } from '../../../plugin.ts';
 
 export const CLOCKS_DIRECTORY = '/lab';
 const CLOCK_LIBRARY = `${CLOCKS_DIRECTORY}/libfaketimeMT.so.1`;

@@ -1,17 +1,28 @@
 /** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
-import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../../core/cluster.ts';
-import type { Answer, Death, FreezeHow, Hogs, StopReport } from '../../../core/cluster.ts';
-import { FaultError } from '../../../core/fault.ts';
+import {
+  ContainerNode,
+  endOfLog,
+  FaultError,
+  FAULTS_IMAGE,
+  HOG_SECONDS_MAX,
+  labelsOf,
+  NodeStartError,
+} from '../../../plugin.ts';
+import type {
+  Answer,
+  Container,
+  Death,
+  FreezeHow,
+  Hogs,
+  NodeModules,
+  NodeOptions,
+  StopReport,
+} from '../../../plugin.ts';
 import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
 import { isCrash } from '../crash.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
-import { labelsOf } from '../../../backends/docker/engine.ts';
-import type { Container } from '../../../backends/docker/engine.ts';
-import { FAULTS_IMAGE } from '../../../backends/docker/image.ts';
 import { fakedClock } from './lend-clocks.ts';
-import { ContainerNode } from '../../../backends/docker/node.ts';
-import type { NodeModules, NodeOptions } from '../../../backends/docker/node.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 
 /** Where docker-compose.yml mounts the volume that the replicas share. */

@@ -14,11 +14,10 @@ import { TcpProxy } from './proxy.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
 import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
-import { Reaper } from '../../../backends/reaper.ts';
+import { DIRECTORY_PREFIX, Reaper, removeLabDirectory, writeRunFile } from '../../../plugin.ts';
+import type { CloseReport, Network } from '../../../plugin.ts';
 import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
-import { DIRECTORY_PREFIX, removeLabDirectory, writeRunFile } from '../../../backends/processes/run-file.ts';
-import type { CloseReport, Network } from '../../../core/cluster.ts';
 import { LATTICE_PORTS } from '../ports.ts';
 import { networkOf } from './network.ts';
 

@@ -3,10 +3,9 @@
  * proxy as a node would, and must find exactly what all faults together intend.
  */
 import net from 'node:net';
-import type { Check } from '../../../core/fault.ts';
+import { checkMatrix } from '../../../plugin.ts';
+import type { Check, Reach } from '../../../plugin.ts';
 import type { Condition, TcpProxy } from './proxy.ts';
-import { checkMatrix } from '../../../backends/matrix.ts';
-import type { Reach } from '../../../backends/matrix.ts';
 import type { Lung } from '../lungs.ts';
 
 /** The path that `from` uses to dial `to` over one lung. */

@@ -2,16 +2,11 @@
  * The capability `cut` of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
-import { OWN_TRAFFIC } from '../../../backends/matrix.ts';
-import { evidenceOf } from '../../../core/fault.ts';
-import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../../core/fault.ts';
+import { coversPort, evidenceOf, holdsGrudge, isMutual, OWN_TRAFFIC, poll } from '../../../plugin.ts';
+import type { Check, CutSpec, Evidence, EvidenceOptions, Fault, Injected, Network } from '../../../plugin.ts';
 import type { Condition, ProxyCounts } from './proxy.ts';
-import type { CutSpec, Network } from '../../../core/cluster.ts';
-import { coversPort } from '../../../core/fault-spec.ts';
-import { holdsGrudge, isMutual } from '../../../core/grudges.ts';
 import type { Demand, Link, Links } from './links.ts';
 import { IDLE_PORTS } from '../ports.ts';
-import { poll } from '../../../core/util/poll.ts';
 import { lungsOf } from '../lungs.ts';
 
 export function networkOf(links: Links): Network {

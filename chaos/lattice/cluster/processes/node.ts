@@ -9,9 +9,7 @@ import { promisify } from 'node:util';
 import { ask } from '../ask-node.ts';
 import { spawnBusy } from './busy.ts';
 import { isCrash } from '../crash.ts';
-import { changeFiles } from '../../../backends/state.ts';
-import { poll } from '../../../core/util/poll.ts';
-import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../../core/cluster.ts';
+import { changeFiles, endOfLog, HOG_SECONDS_MAX, NodeStartError, poll } from '../../../plugin.ts';
 import type {
   Answer,
   Death,
@@ -22,7 +20,7 @@ import type {
   StateChange,
   StateChecksums,
   StopReport,
-} from '../../../core/cluster.ts';
+} from '../../../plugin.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 import { watchStart } from '../watch-start.ts';
 

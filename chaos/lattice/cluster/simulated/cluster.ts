@@ -22,7 +22,7 @@ import type {
   StateChange,
   StateChecksums,
   StopReport,
-} from '../../../core/cluster.ts';
+} from '../../../plugin.ts';
 import { LATTICE_PORTS } from '../ports.ts';
 import { SimulatedClient } from './client.ts';
 import { networkOf } from './network.ts';

@@ -2,12 +2,17 @@
 import type { Faults } from '../../../../sim/faults.ts';
 import type { Host } from '../../../../sim/host.ts';
 import type { World } from '../../../../sim/world.ts';
-import type { CutSpec, DelaySpec, Network } from '../../../core/cluster.ts';
-import type { FaultSpec } from '../../../core/fault-spec.ts';
-import { coversPort } from '../../../core/fault-spec.ts';
-import type { Check, Evidence, Fault } from '../../../core/fault.ts';
-import { evidenceOf } from '../../../core/fault.ts';
-import type { Time } from '../../../core/util/time.ts';
+import { coversPort, evidenceOf } from '../../../plugin.ts';
+import type {
+  Check,
+  CutSpec,
+  DelaySpec,
+  Evidence,
+  Fault,
+  FaultSpec,
+  Network,
+  Time,
+} from '../../../plugin.ts';
 import type { Lung } from '../lungs.ts';
 
 interface Simulator {

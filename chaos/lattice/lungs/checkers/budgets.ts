@@ -3,12 +3,9 @@
  * nodes it is generous, because a budget is a p99 on a quiet machine; a miss below the limit is only counted. With
  * strict timing, real nodes must also meet their budgets, over enough samples.
  */
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker, Condition, Finding, Checking, Violation } from '../../../core/checker.ts';
-import { seriesOf } from '../../../core/history/measures.ts';
+import { judged, LAB, seriesOf, sometimes } from '../../../plugin.ts';
+import type { Checker, Checking, Condition, Finding, Op, OpOf, Violation } from '../../../plugin.ts';
 import { limitMs, RECOVERY } from '../../budgets.ts';
-import type { Op, OpOf } from '../../../core/history/op.ts';
-import { LAB } from '../../../core/history/events.ts';
 
 export const budgets: Checker = {
   name: 'budgets',

@@ -3,16 +3,13 @@
  * them acknowledges becomes readable on the other within the limit. Nodes that were apart first get the time of a
  * recovery. A write that is still under way when they are disconnected counts for nothing.
  */
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../../core/checker.ts';
+import { Calls, FAULT, judged, LAB, sometimes } from '../../../plugin.ts';
+import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { FACT_PREFIX } from '../../keys.ts';
 import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';
 import { writesOf } from '../../store/writes.ts';
-import type { Op } from '../../../core/history/op.ts';
-import { Calls } from '../../../core/history/call.ts';
-import { LAB, FAULT } from '../../../core/history/events.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const carried: Checker = {

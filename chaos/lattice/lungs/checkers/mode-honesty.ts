@@ -7,13 +7,11 @@
  * - at no time does a node report a lung on which it counts no live peer itself.
  */
 import type { SyncMode } from '../../../../node/protocol/events.ts';
-import { judged, sometimes, unknown } from '../../../core/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../../core/checker.ts';
+import { judged, LAB, sometimes, unknown } from '../../../plugin.ts';
+import type { Checker, Checking, Finding, Op, OpOf, Violation } from '../../../plugin.ts';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';
-import type { Op, OpOf } from '../../../core/history/op.ts';
-import { LAB } from '../../../core/history/events.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const modeHonesty: Checker = {

@@ -2,10 +2,9 @@
  * Checkers of probes. A probe is one question to a node, with the answers that are right. A wrong answer fails. No
  * answer leaves the verdict open. So does a wrong answer to a control, which shows that the other probes could work.
  */
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker } from '../../../core/checker.ts';
+import { judged, sometimes } from '../../../plugin.ts';
+import type { Checker, OpOf } from '../../../plugin.ts';
 import type { PromiseId } from '../../promises.ts';
-import type { OpOf } from '../../../core/history/op.ts';
 import { OBSERVED } from '../../observations.ts';
 
 type Asked = OpOf<typeof OBSERVED.probe>;

@@ -1,6 +1,6 @@
 /** What the captured traffic between members shows (../traffic.ts): which lung carries, and that nobody can read it. */
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker, Finding } from '../../../core/checker.ts';
+import { judged, sometimes } from '../../../plugin.ts';
+import type { Checker, Finding } from '../../../plugin.ts';
 
 import type { Traffic } from '../../observations.ts';
 import { OBSERVED } from '../../observations.ts';

@@ -4,7 +4,7 @@
  */
 import { KeysResponse } from '../../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { poll } from '../../../core/util/poll.ts';
+import { poll } from '../../../plugin.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
 

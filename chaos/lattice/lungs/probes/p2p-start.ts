@@ -1,5 +1,5 @@
 /** P4: a node whose libp2p cannot start says so in its log and its status, and serves (DESIGN, section 6). */
-import { poll } from '../../../core/util/poll.ts';
+import { poll } from '../../../plugin.ts';
 import { limitMs } from '../../budgets.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';

@@ -1,5 +1,5 @@
 /** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
-import { jsonOrText } from '../../../core/util/json.ts';
+import { jsonOrText } from '../../../plugin.ts';
 import type { Probe } from '../../observations.ts';
 import type { Member } from '../../member.ts';
 import { OBSERVED } from '../../observations.ts';

@@ -6,7 +6,7 @@
  */
 import { EntryResponse } from '../../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { poll } from '../../../core/util/poll.ts';
+import { poll } from '../../../plugin.ts';
 import type { Member } from '../../member.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';

@@ -1,6 +1,5 @@
 /** Which probes go with which fault. They run on real nodes, in scenarios that claim their checker. */
-import type { Claims } from '../../../core/history/properties.ts';
-import type { Injection } from '../../../core/workload.ts';
+import type { Claims, Injection } from '../../../plugin.ts';
 import { forgery } from './forgery.ts';
 import { fullDisk } from './full-disk.ts';
 import { newcomer } from './newcomer.ts';

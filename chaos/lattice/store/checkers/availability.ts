@@ -4,14 +4,11 @@
  * machine explains silence, but not refusals, so these have a tighter limit. Time in which the lab itself had stopped
  * the node, slowed it or filled its disk does not count.
  */
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../../core/checker.ts';
+import { Calls, judged, LAB, sometimes } from '../../../plugin.ts';
+import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
 import { excuses, FaultWindows } from '../../windows.ts';
 import { limitMs } from '../../budgets.ts';
 import { FACT_PREFIX } from '../../keys.ts';
-import type { Op } from '../../../core/history/op.ts';
-import { Calls } from '../../../core/history/call.ts';
-import { LAB } from '../../../core/history/events.ts';
 import { STORE } from '../calls.ts';
 
 export const availability: Checker = {

@@ -4,10 +4,8 @@
  */
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../../node/protocol/state/reserved.ts';
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker, Finding, Checking } from '../../../core/checker.ts';
-import type { Op } from '../../../core/history/op.ts';
-import { LAB } from '../../../core/history/events.ts';
+import { judged, LAB, sometimes } from '../../../plugin.ts';
+import type { Checker, Checking, Finding, Op } from '../../../plugin.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const convergence: Checker = {

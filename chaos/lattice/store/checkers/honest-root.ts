@@ -6,9 +6,8 @@
  */
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../../node/protocol/state/reserved.ts';
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../../core/checker.ts';
-import type { Op, OpOf } from '../../../core/history/op.ts';
+import { judged, sometimes } from '../../../plugin.ts';
+import type { Checker, Checking, Finding, Op, OpOf, Violation } from '../../../plugin.ts';
 import { OBSERVED } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 

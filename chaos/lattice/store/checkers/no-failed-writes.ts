@@ -2,11 +2,9 @@
  * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
  * judges do not count, nor writes that need other members.
  */
-import { judged, unknown } from '../../../core/checker.ts';
-import type { Checker, Finding, Checking, Violation } from '../../../core/checker.ts';
+import { Calls, judged, unknown } from '../../../plugin.ts';
+import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
 import { writesOf } from '../writes.ts';
-import type { Op } from '../../../core/history/op.ts';
-import { Calls } from '../../../core/history/call.ts';
 
 export const noFailedWrites: Checker = {
   name: 'no-failed-writes',

@@ -4,10 +4,9 @@
  */
 import { verifyDocument } from '../../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../../node/protocol/ids.ts';
-import { judged, sometimes, type Checker, type Violation } from '../../../core/checker.ts';
-import { jsonOrText } from '../../../core/util/json.ts';
+import { Calls, jsonOrText, judged, sometimes } from '../../../plugin.ts';
+import type { Checker, Violation } from '../../../plugin.ts';
 import { labelOf } from '../../keys.ts';
-import { Calls } from '../../../core/history/call.ts';
 import { STORE } from '../calls.ts';
 
 export const proofs: Checker = {

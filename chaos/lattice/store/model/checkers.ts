@@ -1,6 +1,6 @@
 /** One checker for each property. All of them ask the same model. */
-import { judged, sometimes } from '../../../core/checker.ts';
-import type { Checker, Condition, Finding } from '../../../core/checker.ts';
+import { judged, sometimes } from '../../../plugin.ts';
+import type { Checker, Condition, Finding } from '../../../plugin.ts';
 import { PROPERTIES, SITUATIONS } from './properties.ts';
 import type { Property } from './properties.ts';
 import { StoreModel } from './store.ts';

@@ -1,7 +1,7 @@
 /** What the faults of a history mean for the store. Times are on the history's clock, and may be infinite. */
 import { cutsLink, excuses, isAnythingStarted } from '../../windows.ts';
 import type { FaultWindow } from '../../windows.ts';
-import { holdsGrudge } from '../../../core/grudges.ts';
+import { holdsGrudge } from '../../../plugin.ts';
 import type { Write } from '../writes.ts';
 
 /** A member that was stopped by SIGTERM no longer counts after this time (docs/how-to/members.md). */

@@ -5,7 +5,8 @@
  */
 import { isReserved } from '../../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import type { Violation } from '../../../core/checker.ts';
+import { Calls, LAB } from '../../../plugin.ts';
+import type { Call, CallOf, Op, OpOf, Violation } from '../../../plugin.ts';
 import { FaultWindows } from '../../windows.ts';
 import { writesOf } from '../writes.ts';
 import type { Write } from '../writes.ts';
@@ -14,10 +15,6 @@ import { Faults } from './faults.ts';
 import { CLOCK_AFTERMATH_MS, hasTtl, isOneRecord, KeyModel } from './key.ts';
 import type { Anomaly, Read } from './key.ts';
 import type { Property, Situation } from './properties.ts';
-import type { Op, OpOf } from '../../../core/history/op.ts';
-import { Calls } from '../../../core/history/call.ts';
-import type { Call, CallOf } from '../../../core/history/call.ts';
-import { LAB } from '../../../core/history/events.ts';
 import { OBSERVED } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 import { STORE } from '../calls.ts';

@@ -1,0 +1,19 @@
+/** The part of a target that gives a scenario file its meaning. */
+import type { z } from 'zod';
+import type { FaultKind } from '../fault-kind.ts';
+import type { Step } from '../nemesis/schedule.ts';
+import type { Workload } from '../workload.ts';
+import type { Layout } from './scenario.ts';
+
+export interface TargetSchema {
+  /** @param nodes how many serve clients; null: the target's default */
+  layout(nodes: number | null): Layout;
+  /** the kinds of fault, which give the verbs. Of two with the same name, the later one counts */
+  readonly faults: readonly FaultKind[];
+  /** in the order in which they start; they bring the claims and the checkers */
+  readonly workloads: readonly Workload[];
+  /** further fields of a file, which the workloads find in the schedule */
+  readonly settings?: z.ZodRawShape;
+  /** @returns why the target cannot play these steps of one round; null: it can */
+  problemOf?(steps: readonly Step[]): string | null;
+}
