@@ -1,4 +1,8 @@
 /** The promises of DESIGN section 1. Checkers name those that they test, and the gate's table has a column for each. */
+
+const NOT_OF_P9 =
+  'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge';
+
 export const PROMISES = {
   P1: {
     says: 'acknowledged writes survive',
@@ -16,7 +20,7 @@ export const PROMISES = {
   P8: { says: 'a root means something' },
   P9: {
     says: 'stored data stays',
-    gap: 'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge',
+    gap: NOT_OF_P9,
   },
   P10: {
     says: 'traffic and reads are private',

@@ -5,7 +5,7 @@ describe('progress', () => {
   it('is plain lines where nobody looks at a terminal', () => {
     const { output, progress } = piped({});
     progress.step('cut: steady state');
-    progress.ended(sampleResults());
+    progress.ended({ ...sampleResults(), scenario: 'cut' });
     expect(output.text).toMatch(/^ +\d+\.\d s {2}cut: steady state\n/);
     expect(output.text).toContain('✕ cut FAIL in 15.0 s\n');
     expect(output.text).not.toContain('\u001b');

@@ -15,7 +15,7 @@ import type { Op } from './op.ts';
 export interface OpenCall {
   readonly invokedAt: number;
   /** Call it once. @param value JSON. @returns the time that is recorded */
-  complete(outcome: Outcome, value?: unknown, error?: string): number;
+  readonly complete: (outcome: Outcome, value?: unknown, error?: string) => number;
 }
 
 export class History {
@@ -67,7 +67,7 @@ export class History {
     const process = (isFree ? idle.shift()?.process : undefined) ?? this.#processes++;
     return {
       invokedAt: this.add({ process, type: 'invoke', f, value, node }, time),
-      complete: (type, output = null, error = undefined) => {
+      complete: (type, output = null, error) => {
         const since = this.add({ process, type, f, value: output, node, error });
         if (type !== 'info') idle.push({ process, since });
         return since;

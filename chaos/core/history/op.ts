@@ -49,7 +49,7 @@ export interface EventType<Value, Node extends [] | [node: string] = []> {
   /** @returns it without a time, for `History.add` */
   op(value: Value, ...node: Node): Omit<Event<Value, Node>, 'time'>;
   /** @throws HistoryUnreadableError if it is one, but does not fit the schema */
-  is(op: Op): op is Event<Value, Node>;
+  readonly is: (op: Op) => op is Event<Value, Node>;
 }
 
 type Event<Value, Node> = Node extends [] ? Op<Value> : NodeOp<Value>;

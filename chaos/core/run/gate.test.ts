@@ -140,11 +140,7 @@ it.each([
   [{ name: 'shop' }, false],
 ] as const)('with %j, it says that a missed budget may pass: %s', async (options, isSaid) => {
   const { text } = await gateOf({ a: [PASS] }, options);
-  expect(
-    text.includes(
-      'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
-    ),
-  ).toBe(isSaid);
+  expect(text.includes('A missed budget may pass.')).toBe(isSaid);
 });
 
 it('links its page to the runs, and lets no text become markup', async () => {
@@ -188,6 +184,7 @@ async function gateOf(
       P2: { says: 'the nodes converge' },
     },
     translations: TRANSLATIONS,
+    ...(name === undefined && { budgetsSay: 'A missed budget may pass.' }),
     gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
     environment: async () => NO_ENGINE,
   } as unknown as Target;

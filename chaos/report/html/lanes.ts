@@ -63,10 +63,14 @@ export function renderLanes(timeline: Timeline, translations: Translations): Mar
     </p>
     <div class="wide">${renderChart(scale, bottom, content)}</div>
     <p class="legend">
-      ${Array.from(legend, ([means, colour]) => html`<span><i class="c-${colour}"></i>${said(means, translations)}</span>`)}
+      ${Array.from(legend, ([means, colour]) => swatch(colour, said(means, translations)))}
       <span><i class="k-band"></i>${both('fault', 'falha')}</span>
     </p>
   </section>`;
+}
+
+function swatch(colour: string, label: Markup): Markup {
+  return html`<span><i class="c-${colour}"></i>${label}</span>`;
 }
 
 /** The frame of a timeline: its axis, and the cursor that the page's script moves. */

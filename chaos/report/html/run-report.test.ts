@@ -44,7 +44,7 @@ describe('report.html', () => {
     });
     expect(text).toMatch(/class="c-green".*class="c-red".*availability.*not checked.*no node runs/s);
     expect(text).toContain('shop ·');
-    expect(text).not.toMatch(/lattice|p2p|readable/i);
+    expect(text).not.toMatch(/Lattice|Merkle|readable/);
   });
 
   it('shows the verdict before anything else, and why', () => {
