@@ -44,7 +44,7 @@ export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster
 /** The kinds of a target on one of its clusters: all that the nemesis needs. */
 export interface Injector {
   /** @returns null if the spec is valid and the cluster supports it on this machine, else why not */
-  supports(spec: FaultSpec): string | null;
+  readonly supports: (spec: FaultSpec) => string | null;
   /** Nothing happens before `inject`. @throws FaultUnsupportedError with the reason that `supports` gives */
   fault(spec: FaultSpec): Fault;
   describe(spec: FaultSpec): FaultFacts;
