@@ -16,7 +16,7 @@ export interface Lane {
   stateOf(op: Op, call: Call | null): string | null;
 }
 
-export type Colour = 'green' | 'amber' | 'red' | 'grey';
+type Colour = 'green' | 'amber' | 'red' | 'grey';
 
 /** For a chart of how long each acknowledged write took to be readable on all other nodes. */
 export interface Visibility {

@@ -1,4 +1,4 @@
-/** The module that `use(lattice)` names. The lab's process loads it, and gives it what the test has told its builder. */
+/** The module that `use(lattice)` names. The lab's process loads it, and gives it the test's files and scale. */
 import path from 'node:path';
 import type { PluginModule } from '../plugin.ts';
 import { LATTICE_SERVICE } from './cluster/ports.ts';

@@ -4,7 +4,7 @@
  *     npm run test:system -- lab/adversaries [-t sound | -t weakened | -t NAME]
  */
 import type { Backend } from '../../chaos/plugin.ts';
-import { Harm } from './adversaries/arena.ts';
+import { ViolationError } from './adversaries/arena.ts';
 import { fight } from './adversaries/fight.ts';
 import { ADVERSARIES } from './adversaries/table.ts';
 import { withCheckout } from './checkout.ts';
@@ -21,7 +21,7 @@ describe(`sound nodes on ${backend}`, () => {
 describe('weakened nodes', () => {
   it.each(ADVERSARIES.filter(({ weakness }) => weakness.length > 0))('are harmed by $name', (adversary) =>
     withCheckout({ edits: adversary.weakness }, 'processes', async (build) => {
-      await expect(fight(adversary, 'processes', build)).rejects.toThrow(Harm);
+      await expect(fight(adversary, 'processes', build)).rejects.toThrow(ViolationError);
     }),
   );
 });

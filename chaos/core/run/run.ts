@@ -58,7 +58,7 @@ export interface RunOptions {
 /** The engine may report the end of a container later than the node's first failed answer. */
 const DEATH_TOLD_MS = 2_000;
 
-/** Writes the history, the schedule, the results and the logs. @throws BackendUnavailableError, ResultsUnwritableError */
+/** Writes all files of the run but its reports. @throws BackendUnavailableError, ResultsUnwritableError */
 export function run(options: RunOptions): Promise<Run> {
   return new Running(options).toEnd();
 }
@@ -208,7 +208,11 @@ class Running {
       nemesis.require(schedule.steps);
       await runClients(lab, clients, async () => {
         if (act !== undefined) played([]);
-        await (act?.(nemesis, clients) ?? play(nemesis, schedule.steps)).finally(() => nemesis.end());
+        try {
+          await (act?.(nemesis, clients) ?? play(nemesis, schedule.steps));
+        } finally {
+          await nemesis.end();
+        }
       });
     } finally {
       for (const one of clients.toReversed()) await one.close?.();

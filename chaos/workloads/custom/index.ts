@@ -68,8 +68,10 @@ export function extend(
   const outlines = hosts.map(({ source, outline }) => {
     const parsed = Checked.safeParse(outline);
     if (parsed.success) return parsed.data;
-    const problemOf = (issue: z.core.$ZodIssue): string =>
-      `${source}: ${issue.path.join('.')}: ${(issue.code === 'invalid_key' && issue.issues[0]?.message) || issue.message}`;
+    const problemOf = (issue: z.core.$ZodIssue): string => {
+      const [{ message } = issue] = issue.code === 'invalid_key' ? issue.issues : [];
+      return `${source}: ${issue.path.join('.')}: ${message}`;
+    };
     throw new BadFileError(parsed.error.issues.map(problemOf).join('\n'));
   });
   const namesOf = (kind: keyof Outline): readonly string[] => [

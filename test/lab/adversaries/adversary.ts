@@ -13,6 +13,6 @@ export interface Adversary {
    * defence against this attack.
    */
   readonly weakness: readonly Edit[];
-  /** @throws Harm when the attack worked, Unproven when it did not take place */
+  /** @throws ViolationError when the attack worked, UnprovenError when it did not take place */
   attack(arena: Arena): Promise<void>;
 }

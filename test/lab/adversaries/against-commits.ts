@@ -2,7 +2,7 @@
 import type { RealNode } from '../../../chaos/lattice/cluster/open.ts';
 import type { ProofDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { Adversary } from './adversary.ts';
-import { Harm, HONEST, LIARS, STATE, Unproven, type Arena } from './arena.ts';
+import { ViolationError, HONEST, LIARS, STATE, UnprovenError, type Arena } from './arena.ts';
 
 /** Each is a commit of its own, so the liar omits every second one. */
 const MISSED = ['missed/0', 'missed/1', 'missed/2', 'missed/3'];
@@ -39,11 +39,11 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
         await untilCommit(arena, 'chain/2'),
       ];
       if (oldest.previous !== newest.hash || middle.previous !== newest.hash)
-        throw new Unproven('never seen: two older commits follow the newest');
+        throw new UnprovenError('never seen: two older commits follow the newest');
       await demandEverywhere(arena, [`${LIARS}chain/0`, `${LIARS}chain/1`, `${LIARS}chain/2`]);
       for (const node of arena.honest)
         if ((await arena.get(node, `${LIARS}chain`)).body['value'] !== 2)
-          throw new Harm(`${node.name} shows a value that was overwritten`);
+          throw new ViolationError(`${node.name} shows a value that was overwritten`);
     },
   },
   {
@@ -55,11 +55,11 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
       await arena.joinLiar('withholds');
       const [confided, last] = [await untilCommit(arena, 'confided'), await untilCommit(arena, 'public')];
       if (last.previous !== confided.hash || /^0+$/.test(confided.previous))
-        throw new Unproven('never seen: a chain whose first commit is missing');
+        throw new UnprovenError('never seen: a chain whose first commit is missing');
       await demandEverywhere(arena, [`${LIARS}confided`, `${LIARS}public`]);
       for (const node of arena.honest)
         if (await has(arena, node, `${LIARS}withheld`))
-          throw new Unproven(`${node.name} got the withheld commit`);
+          throw new UnprovenError(`${node.name} got the withheld commit`);
     },
   },
   {
@@ -111,14 +111,14 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
       await arena.until('a write waits in vain for the liar', async () => {
         const { status } = await arena.put(writer, 'again', 'all');
         if (status < 300) accepted += 1;
-        if (accepted > 1) throw new Harm('one acknowledgement counts for two writes');
+        if (accepted > 1) throw new ViolationError('one acknowledgement counts for two writes');
         return status === 504 && (await writer.logs()).includes('bad_acknowledgement');
       });
     },
   },
 ];
 
-/** Waits until each node has a genuine record and has refused a forged one. @throws Harm if it shows a forged one */
+/** Waits until each node has a genuine record and has refused a forged one. @throws ViolationError if it shows a forged one */
 async function untilRefused(arena: Arena, how: 'path' | 'count'): Promise<void> {
   for (const node of arena.honest)
     await arena.until(`${node.name} takes a genuine record and refuses a forged one`, async () => {
@@ -126,7 +126,7 @@ async function untilRefused(arena: Arena, how: 'path' | 'count'): Promise<void> 
       const { body } = await arena.ask(node, 'GET', `${STATE}?entries=1&keys=1&prefix=${LIARS}${how}/`);
       const keys = body['keys'] as readonly string[];
       if (keys.some((key) => key.includes('/forged/')))
-        throw new Harm(`${node.name} shows a record with a forged ${how}`);
+        throw new ViolationError(`${node.name} shows a record with a forged ${how}`);
       return hasRefused && keys.length > 0;
     });
 }

@@ -1,6 +1,6 @@
 /** Adversaries that want to lock a key, or to keep a node busy with it. */
 import type { Adversary } from './adversary.ts';
-import { demandCheap, Harm, LIARS, restart, STATE, type Arena } from './arena.ts';
+import { demandCheap, ViolationError, LIARS, restart, STATE, type Arena } from './arena.ts';
 
 /** docs/explanation/threat-model.md, "Bounds" */
 const SIBLINGS_MAX = 20;
@@ -54,7 +54,7 @@ export const AGAINST_KEYS: readonly Adversary[] = [
       await arena.forbid(`a node keeps more than ${SAME_DOT_MAX} of them`, keepsMany, FLOOD_MS);
       await restart(first);
       const accusations = (await first.logs()).match(/equivocation: \S+ signed its sequence/g) ?? [];
-      if (accusations.length !== 1) throw new Harm(`the log has ${accusations.length} accusations`);
+      if (accusations.length !== 1) throw new ViolationError(`the log has ${accusations.length} accusations`);
     },
   },
 ];
@@ -68,5 +68,5 @@ function untilThere(arena: Arena, name: string): Promise<void> {
 async function demandWritable(arena: Arena, name: string): Promise<void> {
   const [first] = arena.honest;
   for (const { status } of [await arena.put(first, LIARS + name), await arena.delete(first, LIARS + name)])
-    if (status !== 200) throw new Harm(`a write of the key is answered with ${status}`);
+    if (status !== 200) throw new ViolationError(`a write of the key is answered with ${status}`);
 }

@@ -1,6 +1,6 @@
 /** Adversaries that try to count as several members, or to go on counting after they are removed. */
 import type { Adversary } from './adversary.ts';
-import { copyOf, Harm, HONEST, replaceState, type Answer, type Arena } from './arena.ts';
+import { copyOf, ViolationError, HONEST, replaceState, type Answer, type Arena } from './arena.ts';
 
 const INVENTED_MEMBERS = 100;
 const WRONG_CLOCKS = 4;
@@ -89,7 +89,8 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
       await demandWrites(arena, 'all');
       const reads = async (): Promise<boolean> => (await arena.get(revoked, 'w=all')).status === 200;
       await arena.forbid('the revoked node gets a new value', reads, WATCH_MS);
-      if ((await arena.get(first, 'before')).status !== 200) throw new Harm('its earlier write is gone');
+      if ((await arena.get(first, 'before')).status !== 200)
+        throw new ViolationError('its earlier write is gone');
     },
   },
   {

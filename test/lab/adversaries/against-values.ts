@@ -2,7 +2,7 @@
 import type { Edit } from '../../../chaos/lattice/byzantine/edits.ts';
 import type { RealNode } from '../../../chaos/lattice/cluster/open.ts';
 import type { Adversary } from './adversary.ts';
-import { copyOf, demandCheap, Harm, replaceState, restart, STATE, type Arena } from './arena.ts';
+import { copyOf, demandCheap, ViolationError, replaceState, restart, STATE, type Arena } from './arena.ts';
 
 /** Tombstones are collected 10 to 20 s after all members have them. */
 const COLLECTED_MS = 60_000;
@@ -64,7 +64,8 @@ export const AGAINST_VALUES: readonly Adversary[] = [
         await Promise.all(silent.map((node) => node.thaw()));
         // The liar may acknowledge for itself.
         const acks = Number(body['acks'] ?? 1);
-        if (acks > 2) throw new Harm(`${acks} of 4 members acknowledge a write while two are frozen`);
+        if (acks > 2)
+          throw new ViolationError(`${acks} of 4 members acknowledge a write while two are frozen`);
         return status === 504;
       });
       await arena.untilLogged(writer, 'bad_acknowledgement');
@@ -102,7 +103,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
       await arena.demand('the old backup catches up', async () => (await arena.root()) !== null, FLOOD_MS);
       for (const node of arena.honest)
         if ((await arena.get(node, 'gone')).status !== 404)
-          throw new Harm(`${node.name} shows a deleted value`);
+          throw new ViolationError(`${node.name} shows a deleted value`);
     },
   },
 ];

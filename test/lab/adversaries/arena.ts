@@ -33,10 +33,10 @@ export interface Answer {
 }
 
 /** The attack worked. */
-export class Harm extends Error {}
+export class ViolationError extends Error {}
 
 /** The lab did not see the attack take place. */
-export class Unproven extends Error {}
+export class UnprovenError extends Error {}
 
 type Claim = () => Promise<boolean>;
 
@@ -91,9 +91,9 @@ export class Arena {
       return this.#operator.say(word, [id], this.honest[0].url, this.#site.apiToken);
     for (const node of this.honest) {
       const { status, body } = await this.ask(node, 'POST', '/api/lattice/members', { word, members: [id] });
-      if (status !== 200) throw new Harm(`${node.name} answers ${status} to ${word}`);
+      if (status !== 200) throw new ViolationError(`${node.name} answers ${status} to ${word}`);
       if (remaining !== undefined && body['admitted'] !== remaining)
-        throw new Harm(`${node.name} answers ${JSON.stringify(body)} to ${word}`);
+        throw new ViolationError(`${node.name} answers ${JSON.stringify(body)} to ${word}`);
     }
   }
 
@@ -110,7 +110,7 @@ export class Arena {
     });
     // Replace axios's error, which would print the token.
     const response = await asked.catch((error: Error) => {
-      throw new Harm(`${node.name} does not answer ${method} ${path}: ${error.message}`);
+      throw new ViolationError(`${node.name} does not answer ${method} ${path}: ${error.message}`);
     });
     return { status: response.status, body: response.data };
   }
@@ -145,9 +145,9 @@ export class Arena {
     return new Set(roots).size === 1 ? (roots[0] ?? null) : null;
   }
 
-  /** Waits for a step of the attack. @throws Unproven */
+  /** Waits for a step of the attack. @throws UnprovenError */
   async until(what: string, claim: Claim, budgetMs = STEP_MS): Promise<void> {
-    if (!(await this.#comesTrue(claim, budgetMs))) throw new Unproven(`never seen: ${what}`);
+    if (!(await this.#comesTrue(claim, budgetMs))) throw new UnprovenError(`never seen: ${what}`);
   }
 
   untilLogged(node: RealNode, words: string): Promise<void> {
@@ -163,17 +163,17 @@ export class Arena {
       });
   }
 
-  /** Waits for a condition that honest nodes guarantee. @throws Harm */
+  /** Waits for a condition that honest nodes guarantee. @throws ViolationError */
   async demand(what: string, claim: Claim, budgetMs = STEP_MS): Promise<void> {
-    if (!(await this.#comesTrue(claim, budgetMs))) throw new Harm(`not true: ${what}`);
+    if (!(await this.#comesTrue(claim, budgetMs))) throw new ViolationError(`not true: ${what}`);
   }
 
-  /** Checks for `forMs` that a condition never becomes true. @throws Harm */
+  /** Checks for `forMs` that a condition never becomes true. @throws ViolationError */
   async forbid(what: string, claim: Claim, forMs: number): Promise<void> {
-    if (await this.#comesTrue(claim, forMs)) throw new Harm(what);
+    if (await this.#comesTrue(claim, forMs)) throw new ViolationError(what);
   }
 
-  /** @throws Harm */
+  /** @throws ViolationError */
   async demandAllValues(node: RealNode): Promise<void> {
     let listed: typeof ENTRIES = [];
     await this.demand(`${node.name} serves reads`, async () => {
@@ -187,15 +187,15 @@ export class Arena {
     });
     const shown = new Map(listed.map(({ key, value }) => [key, value]));
     const lost = ENTRIES.filter(({ key, value }) => shown.get(key) !== value).length;
-    if (lost > 0) throw new Harm(`${node.name} has lost ${lost} of ${ENTRIES.length} values`);
+    if (lost > 0) throw new ViolationError(`${node.name} has lost ${lost} of ${ENTRIES.length} values`);
   }
 
-  /** All honest nodes have all values, take writes and agree; their logs and memory are bounded. @throws Harm */
+  /** All honest nodes have all values, take writes and agree; their logs and memory are bounded. @throws ViolationError */
   async demandUnharmed(): Promise<void> {
     for (const node of this.honest) {
       const key = `after/${node.name}`;
       const { status } = await this.put(node, key);
-      if (status !== 201) throw new Harm(`${node.name} answers ${status} to a new key`);
+      if (status !== 201) throw new ViolationError(`${node.name} answers ${status} to a new key`);
       for (const other of this.honest)
         await this.demand(
           `${other.name} gets ${key}`,
@@ -203,9 +203,9 @@ export class Arena {
         );
       await this.demandAllValues(node);
       const logBytes = (await node.logs()).length;
-      if (logBytes > LOG_BYTES_MAX) throw new Harm(`the log of ${node.name} has ${logBytes} bytes`);
+      if (logBytes > LOG_BYTES_MAX) throw new ViolationError(`the log of ${node.name} has ${logBytes} bytes`);
       const bytes = await this.metric(node, 'process_resident_memory_bytes');
-      if (bytes > MEMORY_BYTES_MAX) throw new Harm(`${node.name} takes ${bytes} bytes of memory`);
+      if (bytes > MEMORY_BYTES_MAX) throw new ViolationError(`${node.name} takes ${bytes} bytes of memory`);
     }
     await this.demand('the roots are equal', async () => (await this.root()) !== null);
   }
@@ -230,7 +230,8 @@ export async function restart(node: RealNode): Promise<void> {
 /** Checks CPU time, which unlike wall time does not depend on the machine's load. @param cpuMs before the flood */
 export async function demandCheap(node: RealNode, cpuMs: number): Promise<void> {
   const usedMs = Math.round((await node.cpuMs()) - cpuMs);
-  if (usedMs > FLOOD_CPU_MS_MAX) throw new Harm(`the flood cost ${node.name} ${usedMs} ms of processor time`);
+  if (usedMs > FLOOD_CPU_MS_MAX)
+    throw new ViolationError(`the flood cost ${node.name} ${usedMs} ms of processor time`);
 }
 
 /** Stops the node, copies its state directory and restarts it. The copy must be small enough for a command line. */

@@ -6,13 +6,13 @@ import type { Backend } from '../../../chaos/plugin.ts';
 import { openCluster } from '../../../chaos/lattice/cluster/open.ts';
 import type { Build } from '../../../chaos/lattice/target.ts';
 import type { Adversary } from './adversary.ts';
-import { Arena, Harm, HONEST } from './arena.ts';
+import { Arena, ViolationError, HONEST } from './arena.ts';
 import { Operator } from './operator.ts';
 
 /**
  * Resolves if the honest nodes have withstood. Otherwise their logs stay in chaos-results.
  *
- * @throws Harm; Unproven; another error if the cluster or a guest does not start, or if something is left behind
+ * @throws ViolationError; UnprovenError; another error if the cluster or a guest does not start, or if something is left behind
  */
 export async function fight(adversary: Adversary, backend: Backend, build: Build = {}): Promise<void> {
   const operator = adversary.hasOperator === true ? new Operator() : null;
@@ -30,7 +30,7 @@ export async function fight(adversary: Adversary, backend: Backend, build: Build
     for (const node of site.nodes) writeFileSync(path.join(directory, `${node.name}.log`), await node.logs());
     const isHonestDown =
       error instanceof NodeStartError && arena.honest.some(({ name }) => name === error.node);
-    throw isHonestDown ? new Harm(error.message) : error;
+    throw isHonestDown ? new ViolationError(error.message) : error;
   } finally {
     expect((await site.close()).leftovers).toEqual([]);
   }
