@@ -124,7 +124,15 @@ class FakeBackend {
     const probe = new WriteProbe(nodes, watches, { everyMs: 5, apiToken: null });
     try {
       expect(await watches.until(() => isSteady(watches.all), 5_000)).toBe(true);
-      const cluster = { fault: () => this.#fault() } as unknown as RealCluster;
+      const facts = (spec: object) => ({
+        spec,
+        label: 'cut',
+        effect: 'links',
+        destroysState: false,
+        nodes: [],
+      });
+      const injector = { supports: () => null, fault: () => this.#fault(), describe: facts };
+      const cluster = injector as unknown as RealCluster;
       return await runRound(
         { cluster, watches, probe },
         { fault: 'black-hole', number: 1, victim: 0, probes: true },

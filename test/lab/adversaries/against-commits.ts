@@ -118,7 +118,10 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
   },
 ];
 
-/** Waits until each node has a genuine record and has refused a forged one. @throws ViolationError if it shows a forged one */
+/**
+ * Waits until each node has a genuine record and has refused a forged one.
+ * @throws ViolationError if it shows a forged one
+ */
 async function untilRefused(arena: Arena, how: 'path' | 'count'): Promise<void> {
   for (const node of arena.honest)
     await arena.until(`${node.name} takes a genuine record and refuses a forged one`, async () => {

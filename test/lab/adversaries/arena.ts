@@ -190,7 +190,10 @@ export class Arena {
     if (lost > 0) throw new ViolationError(`${node.name} has lost ${lost} of ${ENTRIES.length} values`);
   }
 
-  /** All honest nodes have all values, take writes and agree; their logs and memory are bounded. @throws ViolationError */
+  /**
+   * All honest nodes have all values, take writes and agree; their logs and memory are bounded.
+   * @throws ViolationError
+   */
   async demandUnharmed(): Promise<void> {
     for (const node of this.honest) {
       const key = `after/${node.name}`;

@@ -12,7 +12,8 @@ import { Operator } from './operator.ts';
 /**
  * Resolves if the honest nodes have withstood. Otherwise their logs stay in chaos-results.
  *
- * @throws ViolationError; UnprovenError; another error if the cluster or a guest does not start, or if something is left behind
+ * @throws ViolationError; UnprovenError;
+ * another error if the cluster or a guest does not start, or if something is left behind
  */
 export async function fight(adversary: Adversary, backend: Backend, build: Build = {}): Promise<void> {
   const operator = adversary.hasOperator === true ? new Operator() : null;
