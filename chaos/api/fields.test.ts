@@ -30,3 +30,8 @@ it('lets an adapter replace the steady probe', () => {
 it('refuses fields together with a plug-in', () => {
   expect(() => Lab.compose('compose.yml').use(FIRST).use({ plugin: 'file:///a.ts' })).toThrow(TypeError);
 });
+
+it('lets no second check replace the first', () => {
+  const builder = Lab.compose('compose.yml').check('stock', () => false);
+  expect(() => builder.check('stock', () => true)).toThrow('stock is among the checks already');
+});

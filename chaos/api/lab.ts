@@ -266,6 +266,8 @@ export class LabBuilder {
     if (typeof name !== 'string' || added === undefined)
       throw new TypeError('give a name, and then the definition');
     const extensions = this.#extensions;
+    if (Object.hasOwn(extensions[kind] ?? {}, name))
+      throw new TypeError(`${name} is among the ${kind} already`);
     return new LabBuilder(this.#request, { ...extensions, [kind]: { ...extensions[kind], [name]: added } });
   }
 }

@@ -142,7 +142,7 @@ describe('a scenario of a target', () => {
   it.each([
     ['  - kill: db\n  - kill: web-3', 'e.yml:5: steps.1: web-3 is not one of'],
     ['  - { isolate: db, ports: [peer] }', 'e.yml:4: steps.0: there is no port peer'],
-    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: needs exactly one of '],
+    ['  - { kill: db, freeze: db }', 'e.yml:4: steps.0: has kill, freeze, but needs exactly one of '],
     ['  - { kill: db, how: reset }', 'Unrecognized key: "how"'],
     ['  - { latency: db, by: 0ms }', 'steps.0.by: must be at least 1ms'],
     ['  - power-loss: db', 'e.yml:4: steps.0: no service of shop names its disk'],

@@ -48,11 +48,6 @@ export interface Check {
   readonly holds: boolean;
 }
 
-/** For error paths: ignores a failure to lift, so that the original error is reported. */
-export async function liftQuietly(fault: Fault): Promise<void> {
-  await fault.lift().catch(() => undefined);
-}
-
 export function evidenceOf(
   checks: readonly Check[],
   dropped: { readonly count: number; readonly bytes: number },

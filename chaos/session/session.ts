@@ -229,7 +229,9 @@ function outcomeOf({ results, proofs, directory }: Run): Outcome {
     doubts: [
       ...aborts,
       ...(proofs.length === 0 && aborts.length === 0 ? ['no fault was injected'] : []),
-      ...(verdict === 'interrupted' ? ['the run was interrupted'] : []),
+      ...(verdict === 'interrupted'
+        ? ['the lab was closed before its verdict; did the test time out, or lack an await?']
+        : []),
       ...(unproven === null ? [] : [unproven]),
       ...checks.flatMap(({ checker, violations }) =>
         checker === 'limits' ? violations.map(({ what }) => what) : [],

@@ -9,7 +9,7 @@
  * @see Jepsen, src/jepsen/nemesis.clj
  */
 import { NodeStartError } from '../cluster.ts';
-import { evidenceOf, FaultError, liftQuietly } from '../fault.ts';
+import { evidenceOf, FaultError } from '../fault.ts';
 import type { Evidence } from '../fault.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Lab } from '../lab.ts';
@@ -252,8 +252,12 @@ export class Nemesis {
       }
       // The history then says `lifted` only if it is true.
       if (this.#options.survivesFailures === true && begunAt !== null) return healAgain();
-      await liftQuietly(fault);
-      if (!(error instanceof FaultError)) throw error;
+      const isLifted = await fault.lift().then(
+        () => true,
+        () => false,
+      );
+      // While a fault stays in force, the system cannot be blamed for not recovering.
+      if (!(error instanceof FaultError) || (!isLifted && begunAt !== null)) throw error;
       endedAt = liftedAt = mark('lifted');
       begun({ ...active, begunAt });
     }

@@ -36,7 +36,11 @@ export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.Zo
     const [name = '', ...others] = Object.keys(given).filter((key) => verbs.has(key));
     const verb = others.length === 0 ? verbs.get(name) : undefined;
     const parsed = verb && schemaOf(name, verb).safeParse(given);
-    if (parsed === undefined) context.addIssue(`needs exactly one of ${[...verbs.keys()].join(', ')}`);
+    const all = [...verbs.keys()].join(', ');
+    if (parsed === undefined)
+      context.addIssue(
+        `has ${Object.keys(given).join(', ').slice(0, 200) || 'nothing'}, but needs exactly one of ${all}`,
+      );
     for (const issue of parsed?.error?.issues ?? []) context.addIssue({ ...issue });
     if (verb === undefined || parsed?.data === undefined) return z.NEVER;
     const { [name]: who, after, at, for: holdMs, times, every, ...fields } = parsed.data;

@@ -41,7 +41,7 @@ describe('a scenario file', () => {
   it.each([
     ['kill: first, at: 1s, after: 1s', /`at` or `after`, not both/],
     ['isolate: first, ports: [gossip]', /there is no port gossip/],
-    ['kil: first, for: 1s', /:3: steps.0: needs exactly one of .*kill/],
+    ['kil: first, for: 1s', /:3: steps.0: has kil, for, but needs exactly one of .*kill/],
     ['kill: first, dns: first, for: 1s', /needs exactly one of/],
     ['kill: nobody', /:3: steps.0: nobody is not one of leader/],
     ['kill: first, how: sigstop, for: 1s', /:3: steps.0: Unrecognized key: "how"/],

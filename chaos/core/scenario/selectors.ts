@@ -32,7 +32,8 @@ export interface Selection {
 export function problemOfWho(who: Who, { services, nodes }: Layout): string | null {
   const known = [...new Set([...ROLES, ...services.keys(), ...nodes])];
   const strange = [who].flat().find((name) => !known.includes(name));
-  if (strange !== undefined) return `${strange} is not one of ${known.join(', ')}`;
+  if (strange !== undefined)
+    return `${strange} is not one of ${known.join(', ')}; a target lists its nodes under services`;
   return Array.isArray(who) && who.includes('each') ? '`each` cannot stand in a list' : null;
 }
 

@@ -36,3 +36,11 @@ it.each([
   secrets.learn({ password });
   expect(secrets.redact(text)).toBe(shown);
 });
+
+it('hides a secret in a key, and one that JSON has escaped', () => {
+  const secrets = new Secrets();
+  secrets.learn({ password: 'hunter"2sekret' });
+  expect(secrets.redactAll({ 'hunter"2sekret': [JSON.stringify('hunter"2sekret')] })).toEqual({
+    '[redacted]': ['"[redacted]"'],
+  });
+});

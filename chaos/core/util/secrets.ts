@@ -83,9 +83,11 @@ export class Secrets {
     return shown + text.slice(hiddenTo);
   }
 
-  /** Redacts every text in JSON of any shape. @param isWhole a text with a secret is replaced as a whole */
+  /** Redacts every text and key in JSON. @param isWhole a text with a secret is replaced as a whole */
   redactAll<Json>(json: Json, isWhole = false): Json {
     const hide = (_name: string, value: unknown): unknown => {
+      if (typeof value === 'object' && value !== null && !Array.isArray(value))
+        return Object.fromEntries(Object.entries(value).map(([key, one]) => [this.redact(key), one]));
       const shown = typeof value === 'string' ? this.redact(value) : value;
       return isWhole && shown !== value ? REDACTED : shown;
     };
@@ -104,7 +106,8 @@ export class Secrets {
     if (TRIVIAL.test(secret)) return;
     // `docker compose config` prints each dollar sign twice.
     const plain = Buffer.from(secret.replaceAll('$$', '$'));
-    for (const form of [secret, String(plain), encodeURIComponent(String(plain)), plain.toString('base64')]) {
+    const escaped = [encodeURIComponent(String(plain)), JSON.stringify(String(plain)).slice(1, -1)];
+    for (const form of [secret, String(plain), ...escaped, plain.toString('base64')]) {
       const length = Math.min(form.length, PART_LENGTH);
       const parts = this.#parts.get(length) ?? new Set();
       for (let at = 0; at + length <= form.length; at += 1) parts.add(form.slice(at, at + length));

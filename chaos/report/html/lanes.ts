@@ -40,10 +40,13 @@ export function timelineScale(timeline: Timeline): Scale {
 
 export function renderLanes(timeline: Timeline, translations: Translations): Markup {
   const scale = timelineScale(timeline);
-  const all = [...Map.groupBy(timeline.strips, ({ node }) => node)];
+  const byNode = Map.groupBy(timeline.strips, ({ node }) => node);
+  // A node that no client uses, such as a database, has a row for its faults.
+  for (const node of timeline.bands.flatMap(({ nodes }) => nodes)) byNode.set(node, byNode.get(node) ?? []);
+  const all = [...byNode];
   let bottom = LABELS;
   const rows = all.slice(0, NODES_MAX).map(([node, strips]): Row => {
-    const [top, height] = [bottom, strips.length * STRIP + GAP];
+    const [top, height] = [bottom, Math.max(1, strips.length) * STRIP + GAP];
     bottom += height;
     return { node, strips, top, height };
   });

@@ -47,6 +47,13 @@ describe('report.html', () => {
     expect(text).not.toMatch(/Lattice|Merkle|readable/);
   });
 
+  it('draws a fault on a node that no client uses', () => {
+    const bands = [{ from: 1, to: 2, label: 'killed', nodes: ['worker'] }];
+    const timeline = { ...sampleTimeline(), bands };
+    const text = renderReport({ results: sampleResults(), evidence: { version: 1, proofs: [] }, timeline });
+    expect(text).toMatch(/class="band"[^]*?<\/title>\s*<rect[^]*>worker<\/text>/);
+  });
+
   it('shows the verdict before anything else, and why', () => {
     const text = report();
     expect(text.indexOf('class="verdict v-fail"')).toBeLessThan(text.indexOf('<section'));

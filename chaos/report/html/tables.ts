@@ -156,7 +156,7 @@ export function renderEvidence(proofs: readonly Proof[]): Markup | null {
         <td rowspan="${all.length + 1}">
           <button type="button" class="jump plain" data-at="${Math.round(at)}">${what}</button>
         </td>
-        <td>${dropped} packets or chunks dropped (${droppedBytes} bytes)</td>
+        <td>${dropped > 0 ? `${dropped} packets or chunks dropped (${droppedBytes} bytes)` : null}</td>
         <td></td>
       </tr>`,
       ...all.map(

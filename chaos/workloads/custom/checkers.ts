@@ -41,6 +41,14 @@ export const ITEM_CLAIMS = {
   'all-processed': Budget.describe('how long items may take after the clients have stopped'),
 };
 
+const NO_COUNT = 'list gives no count in `processed`, so a second effect on one item would not show';
+/** By claim and kind of list: what a pass does not mean. */
+const UNSEEN: Readonly<Record<string, readonly string[]>> = {
+  'no-duplicates ids': [NO_COUNT],
+  'no-duplicates flags': [NO_COUNT],
+  'all-processed ids': ['list gives bare ids, so each listed item counts as processed'],
+};
+
 /** Fewer accepted items prove little. */
 const ITEMS_MIN = 10;
 
@@ -52,7 +60,7 @@ export function itemCheckers(claims: Claims): readonly Checker[] {
       claim,
       begin: (_nodes, share) => {
         const items = share(Items);
-        return { add: () => undefined, verdict: () => items.judge(rule) };
+        return { add: () => undefined, verdict: () => items.judge(name, rule) };
       },
     }));
 }
@@ -70,7 +78,10 @@ export function checkerOf(name: string): Checker {
         const violations = error === undefined ? [] : [{ what: error, at: op.time, node: null }];
         finding = {
           ...judged(violations, ''),
-          detail: `${error === undefined ? 'held' : 'failed'} at try ${tries}`,
+          detail:
+            error === undefined
+              ? `held at try ${tries}`
+              : `failed in all ${tries} tries; the last error follows`,
         };
       };
       return { add, verdict: () => finding };
@@ -84,19 +95,21 @@ class Items {
   readonly #listed = new Map<string, readonly number[]>();
   /** the calls `submit` of the workloads that have a final list */
   readonly #complete = new Set<string>();
+  #shows: 'ids' | 'flags' | undefined;
   #error: string | undefined;
 
   add(op: Op): void {
     const call = this.#pairing.add(op);
     if (isCustom(call) && call.f.endsWith('.submit')) this.#submitted.push({ ...call, output: null });
     if (!LISTED.is(op)) return;
-    const { workload, items, error } = op.value;
+    const { workload, items, shows, error } = op.value;
+    this.#shows ??= shows;
     this.#error ??= error;
     if (error === undefined) this.#complete.add(`${workload}.submit`);
     for (const [id, count] of items) this.#listed.set(id, [...(this.#listed.get(id) ?? []), count]);
   }
 
-  judge(rule: Rule): Finding {
+  judge(name: string, rule: Rule): Finding {
     const calls = this.#submitted.filter(({ f }) => this.#complete.has(f));
     const violations = calls.flatMap(({ input: { id }, outcome, node, invokedAt: at }) => {
       const wrong = rule(outcome === 'ok', this.#listed.get(id) ?? []);
@@ -105,8 +118,13 @@ class Items {
         : { what: `${id}, submitted at ${(at / 1000).toFixed(1)} s, ${wrong}`, at, node };
     });
     const accepted = calls.filter(({ outcome }) => outcome === 'ok').length;
+    const counted =
+      violations.length === 0
+        ? `true of all ${accepted} accepted items`
+        : `NOT true of ${violations.length} of ${calls.length} items`;
+    const detail = [counted, ...(UNSEEN[`${name} ${this.#shows}`] ?? [])].join('; ');
     return sometimes(
-      judged(violations, `${accepted} of ${calls.length} items accepted`, { accepted }),
+      { ...judged(violations, '', { accepted }), detail },
       [this.#error === undefined, `list failed in the end: ${this.#error}`],
       [this.#error !== undefined || accepted >= ITEMS_MIN, `only ${accepted} items were accepted and listed`],
     );

@@ -11,6 +11,7 @@ import type { Clients } from '../../core/workload.ts';
 import { ITEM_RULES } from './checkers.ts';
 import { CHECKED, LISTED } from './history.ts';
 import type { Listed } from './history.ts';
+import { UNENDED } from './host.ts';
 import type { Invoke, Returned } from './host.ts';
 import type { CallRecord } from './types.ts';
 
@@ -57,6 +58,8 @@ export class CustomClients implements Clients {
   /** the open calls, each with when it began */
   readonly #open = new Map<AbortController, number>();
   readonly #loops: Promise<void>[] = [];
+  /** by workload: what its last list said about processing */
+  readonly #shows = new Map<string, 'ids' | 'flags' | undefined>();
   #healedAt = 0;
   #ids = 0;
 
@@ -170,7 +173,9 @@ export class CustomClients implements Clients {
     if (typeof listed === 'string')
       return void history.add(LISTED.op({ workload, items: [], error: secrets.redact(listed) }));
     for (let at = 0; at === 0 || at < listed.length; at += PAGE_ITEMS)
-      history.add(LISTED.op({ workload, items: listed.slice(at, at + PAGE_ITEMS) }));
+      history.add(
+        LISTED.op({ workload, shows: this.#shows.get(workload), items: listed.slice(at, at + PAGE_ITEMS) }),
+      );
   }
 
   /** @returns the submitted items that it lists, or why there is no list */
@@ -179,6 +184,8 @@ export class CustomClients implements Clients {
     const items = Items.safeParse(value).data;
     if (items === undefined)
       return error ?? `it must return ids or { id, processed }, not ${JSON.stringify(value)?.slice(0, 200)}`;
+    const kinds = new Set(items.map((item) => (typeof item === 'string' ? 'ids' : typeof item.processed)));
+    this.#shows.set(workload, kinds.has('number') ? undefined : kinds.has('boolean') ? 'flags' : 'ids');
     const ids = new Set(this.#submitted(workload).map(({ id }) => id));
     return items
       .map((item) =>
@@ -191,13 +198,16 @@ export class CustomClients implements Clients {
     const { history, secrets } = this.#lab;
     const limitMs = budgetOf(this.#options.claims, name) ?? SETTLE_MS;
     let tries = 0;
-    const error = await this.#until(limitMs, async () => {
+    const problem = await this.#until(limitMs, async () => {
       tries += 1;
-      return (
-        (await this.#invoke(['checks', name], { calls: this.#calls }, this.#deadline(limitMs))).error ?? null
+      const { value = true, error } = await this.#invoke(
+        ['checks', name],
+        { calls: this.#calls },
+        this.#deadline(limitMs),
       );
+      return error ?? (value ? null : `it returned ${JSON.stringify(value)}`);
     });
-    history.add(CHECKED.op({ name, tries, ...(error !== null && { error: secrets.redact(error) }) }));
+    history.add(CHECKED.op({ name, tries, ...(problem !== null && { error: secrets.redact(problem) }) }));
   }
 
   /** @param node whose URL the function gets */
@@ -215,10 +225,7 @@ export class CustomClients implements Clients {
       return { outcome: 'fail', error: errorMessage(error) };
     }
     return untilAborted(this.#options.invoke({ path, context: { ...context, url } }, signal), signal).catch(
-      () => ({
-        outcome: 'info',
-        error: 'it did not end',
-      }),
+      () => UNENDED,
     );
   }
 

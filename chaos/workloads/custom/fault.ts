@@ -5,24 +5,32 @@ import type { Evidence, Fault } from '../../core/fault.ts';
 import type { FaultKind } from '../../core/fault-kind.ts';
 import { poll, untilAborted } from '../../core/util/poll.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
+import { UNENDED } from './host.ts';
 import type { Invoke } from './host.ts';
 
 /** Guesses. */
 const STEP_LIMIT_MS = 60_000;
 const GONE = { everyMs: 250, budgetMs: 10_000 };
 
-export function customFault(name: string, invokerOn: (cluster: Cluster) => Invoke): FaultKind {
-  return { name, make: ({ nodes = [] }, cluster) => faultOf(name, nodes, invokerOn(cluster)) };
+/** @param hostOn how to call the functions on this cluster, and the signal that interrupts its run */
+export function customFault(
+  name: string,
+  hostOn: (cluster: Cluster) => readonly [Invoke, AbortSignal | undefined],
+): FaultKind {
+  return { name, make: ({ nodes = [] }, cluster) => faultOf(name, nodes, ...hostOn(cluster)) };
 }
 
-function faultOf(name: string, nodes: readonly string[], invoke: Invoke): Fault {
+function faultOf(name: string, nodes: readonly string[], invoke: Invoke, interrupt?: AbortSignal): Fault {
   /** @returns what the function has returned for each node */
   const each = (step: string): Promise<readonly unknown[]> =>
     allOrFirstError(
       nodes.map(async (victim) => {
-        const signal = AbortSignal.timeout(STEP_LIMIT_MS);
+        // After an interruption, `heal` still gets a moment.
+        const signal = interrupt?.aborted
+          ? AbortSignal.timeout(GONE.budgetMs)
+          : AbortSignal.any([AbortSignal.timeout(STEP_LIMIT_MS), ...(interrupt ? [interrupt] : [])]);
         const invoking = invoke({ path: ['faults', name, step], context: { victim } }, signal);
-        const { outcome, value, error } = await untilAborted(invoking, signal);
+        const { outcome, value, error } = await untilAborted(invoking, signal).catch(() => UNENDED);
         if (outcome === 'info') throw new FaultError(`${name}.${step} on ${victim}: ${error}`);
         return outcome === 'ok' ? value : false;
       }),
@@ -48,7 +56,6 @@ function faultOf(name: string, nodes: readonly string[], invoke: Invoke): Fault 
     evidence: () => evidence(true),
     lift,
     heal: async () => {
-      // The nemesis has recorded a failure to lift it.
       await lift().catch(() => undefined);
       return (
         (await poll(() => evidence(false).then((found) => (found.ok ? found : null)), GONE)) ??

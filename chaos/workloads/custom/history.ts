@@ -19,6 +19,8 @@ export const LISTED = eventType(
     workload: ShortText,
     /** one page of them */
     items: z.array(z.tuple([ShortText, z.number()]).readonly()).readonly(),
+    /** what the list says about processing, if it is less than a count */
+    shows: z.enum(['ids', 'flags']).optional(),
     /** why there is no list */
     error: LongText.optional(),
   }),

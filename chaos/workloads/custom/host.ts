@@ -24,6 +24,7 @@ export interface Returned {
 /** How the lab calls the user's functions. It never rejects. */
 export type Invoke = (invocation: Invocation, signal: AbortSignal) => Promise<Returned>;
 
+export const UNENDED: Returned = { outcome: 'info', error: 'it did not end' };
 const ERROR_CHARS_MAX = 2_000;
 
 export function outlineOf({ workloads = {}, checks = {}, faults = {} }: Extensions): Outline {
@@ -49,6 +50,12 @@ export function hostOf(extensions: Extensions, node: (name: string) => NodeHandl
 
 async function returnedOf(value: unknown): Promise<Returned> {
   if (value === false) return { outcome: 'fail', error: 'it returned false' };
+  const { exitCode = 0, output } = Object(value) as {
+    readonly exitCode?: unknown;
+    readonly output?: unknown;
+  };
+  if (exitCode !== 0 && typeof output === 'string')
+    return { outcome: 'info', error: `exit code ${Number(exitCode)}: ${output.slice(-200)}`.trim() };
   if (!isResponse(value)) return { outcome: 'ok', value: jsonOf(value) };
   const { status } = value;
   const text = value.bodyUsed ? '' : await value.text();
@@ -83,8 +90,8 @@ function parsed(text: string): unknown {
 
 /** `fetch failed` says nothing without its cause. */
 function textOf(error: unknown, depth = 0): string {
-  const { message, code, cause } = Object(error) as Partial<Record<string, unknown>>;
-  const own = [message, code].find((text) => typeof text === 'string' && text !== '') ?? error;
+  const { message, code, name, cause } = Object(error) as Partial<Record<string, unknown>>;
+  const own = [message, code, name].find((text) => typeof text === 'string' && text !== '') ?? error;
   const text = stripVTControlCharacters(typeof own === 'string' ? own : inspect(own));
   return cause === undefined || depth === 3 ? text : `${text}: ${textOf(cause, depth + 1)}`;
 }

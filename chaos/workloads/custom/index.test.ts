@@ -58,6 +58,13 @@ describe('the claims about items', () => {
     });
   });
 
+  it('say what a list without counts cannot show', async () => {
+    const { shop, orders, outage } = shopWith('');
+    const list = (): Item[] => shop.orders.map((one) => (one as { id: string }).id);
+    const { checks } = await played({ workloads: { orders: { ...orders, list } }, faults: { outage } });
+    expect(checks.map(({ detail }) => detail).join()).toMatch(/second effect.*counts as processed/);
+  });
+
   it('wait for an item that is processed late', async () => {
     const { shop, orders, outage } = shopWith('drops the job');
     let looks = 0;
@@ -184,6 +191,8 @@ describe('a workload', () => {
     const file = path.join(newDirectory(), 'lab.cjs');
     writeFileSync(file, 'module.exports = { workloads: { w: { calls: { a() {} } } } };');
     expect((await importExtensions(file)).outline.workloads).toEqual({ w: { calls: { a: 'function' } } });
+    writeFileSync(`${file}.cjs`, 'module.exports = { workloads: { w: {} }, check: { a() {} } };');
+    await expect(importExtensions(`${file}.cjs`)).rejects.toThrow('not check');
   });
 
   it.each([
@@ -217,6 +226,8 @@ describe('a check', () => {
   it.each([
     ['throws', () => Promise.reject(new TypeError('3 are missing')), '3 are missing'],
     ['returns false', () => false, 'it returned false'],
+    ['returns null', () => null, 'it returned null'],
+    ['returns a failed command', () => ({ exitCode: 1, output: 'no' }), 'exit code 1: no'],
   ])('that %s is a failure', async (_what, stock, reason) => {
     const { verdict, reasons } = await played({ ...shopWith('').all, checks: { stock } }, { stock: '100ms' });
     expect([verdict, reasons]).toEqual(['fail', expect.arrayContaining([reason])]);
@@ -226,11 +237,12 @@ describe('a check', () => {
 it.each([
   ['is never active', { isActive: () => false }],
   ['is always active', { isActive: () => true }],
+  ['cannot be healed', { heal: () => Promise.reject(new Error('no such command')) }],
   ['throws', { inject: () => Promise.reject(new Error('no such command')) }],
 ])(
   'a fault that %s proves nothing',
   async (_what, change) => {
-    const { all, outage } = shopWith('');
+    const { all, outage } = shopWith('refuses');
     expect((await played({ ...all, faults: { outage: { ...outage, ...change } } })).verdict).toBe(
       'inconclusive',
     );

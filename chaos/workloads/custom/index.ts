@@ -33,6 +33,10 @@ const SUCCESS_LIMIT_MS = 30_000;
 /** The fields of a step beside its verb. */
 const RESERVED = ['after', 'at', 'for', 'times', 'every', 'kind', 'nodes', 'ports'];
 
+const KINDS = ['workloads', 'checks', 'faults'] as const;
+/** What Node and compilers add to the exports of a module. */
+const OF_MODULES = ['default', '__esModule', 'module.exports'];
+
 const Fn = z.literal('function', 'must be a function');
 const WorkloadOutline = z
   .strictObject({
@@ -56,7 +60,6 @@ const Checked = z.strictObject({
 });
 
 /**
- * @param hosts of two with one name, the later counts
  * @param limitMs how long each call may take to succeed: before the first fault, and after a heal
  * @returns the fields of the target that change. @throws BadFileError
  */
@@ -74,14 +77,17 @@ export function extend(
     };
     throw new BadFileError(parsed.error.issues.map(problemOf).join('\n'));
   });
-  const namesOf = (kind: keyof Outline): readonly string[] => [
-    ...new Set(outlines.flatMap((one) => Object.keys(one[kind]))),
-  ];
+  const namesOf = (kind: keyof Outline): readonly string[] =>
+    outlines.flatMap((one) => Object.keys(one[kind]));
+  const twice = KINDS.flatMap((kind) => namesOf(kind).filter((name, i, all) => all.indexOf(name) < i));
+  if (twice.length > 0) throw new BadFileError(`${twice.join(', ')} is defined twice`);
+  /** by cluster: aborted when its run is interrupted */
+  const signals = new WeakMap<Cluster, AbortSignal>();
   const invokerOn =
     (cluster: Cluster): Invoke =>
     (invocation, signal) => {
       const [kind, name = ''] = invocation.path as [keyof Outline, string?];
-      const host = hosts.findLast(({ outline }) => Object.hasOwn(outline[kind], name)) as Hosted;
+      const host = hosts.find(({ outline }) => Object.hasOwn(outline[kind], name)) as Hosted;
       return host.invokerOn(cluster)(invocation, signal);
     };
   const workloads = Object.entries(
@@ -119,6 +125,7 @@ export function extend(
       ...Object.fromEntries(checks.map((name) => [name, SETTLE_MS])),
     },
     open: (lab, { claims }) => {
+      signals.set(lab.cluster, lab.signal);
       if (workloads.length + checks.length === 0) return null;
       // The nodes that a larger scale adds all serve clients.
       const { nodes, servers } = target.layout(null);
@@ -134,7 +141,10 @@ export function extend(
   };
   return {
     ...withCustom(target, checks, running),
-    faults: [...target.faults, ...faults.map((name) => customFault(name, invokerOn))],
+    faults: [
+      ...target.faults,
+      ...faults.map((name) => customFault(name, (cluster) => [invokerOn(cluster), signals.get(cluster)])),
+    ],
   };
 }
 
@@ -157,6 +167,10 @@ export async function importExtensions(file: string): Promise<Hosted> {
   })) as Extensions & { readonly default?: Extensions };
   const extensions = { ...module.default, ...module };
   const outline = outlineOf(extensions);
+  // A misspelt `checks` would pass without a word.
+  const strange = Object.keys(extensions).filter((name) => ![...KINDS, ...OF_MODULES].includes(name));
+  if (strange.length > 0)
+    throw new BadFileError(`${file}: may export only ${KINDS.join(', ')}, not ${strange.join(', ')}`);
   if (Object.values(outline).every((named) => Object.keys(named).length === 0))
     throw new BadFileError(`${file}: exports none of workloads, checks and faults`);
   return {

@@ -15,6 +15,7 @@ export interface Extensions {
  *
  * A call is `ok` if its function returns. It is `fail`, certainly not done, if that returns false. It is `info`, done
  * or not, if that throws. A `Response` of `fetch` is `ok` below status 400, `fail` below 500, and else `info`.
+ * The result of `exec` is `info` unless its exit code is 0.
  *
  * Each call must succeed once before the first fault, or the run is inconclusive; and again after each recovery.
  */
@@ -36,7 +37,8 @@ export type Item = string | { readonly id: string; readonly processed: boolean |
 
 /**
  * Judges the final state, when the system has recovered and the clients have stopped. It is repeated until it holds,
- * for at most 20 s, or the time that a claim of its name states. It is broken if it throws, or returns false.
+ * for at most 20 s, or the time that a test or a scenario claims under its name. It is broken if it throws, or
+ * returns false, null, 0, an empty text, a `Response` from status 400, or the result of a failed `exec`.
  */
 export type Check = (context: Context & { readonly calls: readonly CallRecord[] }) => unknown;
 
