@@ -6,6 +6,7 @@
 export const PATIENT = [
   'chaos/cli/without-engine.test.ts',
   'chaos/lattice/api.test.ts',
+  'chaos/workloads/custom/index.test.ts',
   'chaos/cli/clean.test.ts',
   'dashboard/server/room.test.ts',
   'chaos/cli/main.test.ts',

@@ -6,7 +6,7 @@ import { describe } from '../api/protocol.ts';
 import type { Commands, Request } from '../api/protocol.ts';
 import type { Outcome, Step } from '../api/types.ts';
 import type { Invoke } from '../workloads/custom/host.ts';
-import { handleOf } from '../workloads/custom/index.ts';
+import { handleOf } from '../workloads/custom/module.ts';
 import type { NodeHandle } from '../workloads/custom/types.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { parseSpec } from '../core/fault-kind.ts';

@@ -5,7 +5,7 @@ import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import type { Target } from '../core/target.ts';
 import { extend } from '../workloads/custom/index.ts';
-import type { Hosted } from '../workloads/custom/index.ts';
+import type { Hosted } from '../workloads/custom/module.ts';
 import { IS_PACKAGED } from '../core/util/program.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { targetOf } from '../compose/open.ts';

@@ -24,6 +24,7 @@ export interface Returned {
 /** How the lab calls the user's functions. It never rejects. */
 export type Invoke = (invocation: Invocation, signal: AbortSignal) => Promise<Returned>;
 
+export const KINDS = ['workloads', 'checks', 'faults'] as const;
 export const UNENDED: Returned = { outcome: 'info', error: 'it did not end' };
 const ERROR_CHARS_MAX = 2_000;
 

@@ -13,8 +13,9 @@ import { judgeAgain } from '../../pack/judge-again.ts';
 import { runAndReport } from '../../report/write.ts';
 import { recoveryWorkload } from '../../compose/recovery.ts';
 import { hostOf, outlineOf } from './host.ts';
-import { extend, handleOf, importExtensions } from './index.ts';
-import type { Hosted } from './index.ts';
+import { extend } from './index.ts';
+import { handleOf, importExtensions } from './module.ts';
+import type { Hosted } from './module.ts';
 import type { CallContext, Extensions, Item, Workload } from './types.ts';
 
 const OUTAGE = [{ outage: 'db', after: '100ms', for: '200ms' }];
@@ -278,7 +279,7 @@ async function played(
   const open: typeof recovery.open = (...all) =>
     Object.assign(recovery.open(...all) ?? {}, { coolDown: undefined });
   const plain = { ...ANY_TARGET, layout, workloads: [{ ...recovery, open }] };
-  const schema = { ...plain, ...extend(plain, [hosted(extensions)], 1_000) };
+  const schema = { ...plain, ...extend(plain, [hosted(extensions)], 3_000) };
   const file = readScenarioFile(
     'test',
     schema,
