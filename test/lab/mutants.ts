@@ -357,7 +357,8 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'page-of-entries',
         code: () => `
-          const { entries: more, next } = await api.entries(listed, limit + 1, pageBytesMax);
+          const { entries: more, unreadable, next } =
+            await api.entries(listed, limit + 1, pageBytesMax, isLenient(response.req));
           const entries = more.slice(0, limit);`,
       },
     ],
