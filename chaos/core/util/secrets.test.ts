@@ -40,7 +40,6 @@ it.each([
 it('hides a secret in a key, and one that JSON has escaped', () => {
   const secrets = new Secrets();
   secrets.learn({ password: 'hunter"2sekret' });
-  expect(secrets.redactAll({ 'hunter"2sekret': [JSON.stringify('hunter"2sekret')] })).toEqual({
-    '[redacted]': ['"[redacted]"'],
-  });
+  expect(secrets.redactForeign({ 'hunter"2sekret': 1 })).toBe('{"[redacted]":1}');
+  expect(secrets.redactForeign({ body: JSON.stringify('hunter"2sekret') })).toEqual({ body: '"[redacted]"' });
 });

@@ -83,15 +83,20 @@ export class Secrets {
     return shown + text.slice(hiddenTo);
   }
 
-  /** Redacts every text and key in JSON. @param isWhole a text with a secret is replaced as a whole */
+  /** Redacts every text in JSON, but no key. @param isWhole a text with a secret is replaced as a whole */
   redactAll<Json>(json: Json, isWhole = false): Json {
     const hide = (_name: string, value: unknown): unknown => {
-      if (typeof value === 'object' && value !== null && !Array.isArray(value))
-        return Object.fromEntries(Object.entries(value).map(([key, one]) => [this.redact(key), one]));
       const shown = typeof value === 'string' ? this.redact(value) : value;
       return isWhole && shown !== value ? REDACTED : shown;
     };
     return JSON.parse(JSON.stringify(json), hide) as Json;
+  }
+
+  /** For JSON whose keys may be secrets too. @returns its redacted text if one of them is */
+  redactForeign(json: unknown): unknown {
+    const shown = this.redactAll(json);
+    const text = JSON.stringify(shown);
+    return this.redact(text) === text ? shown : this.redact(text);
   }
 
   /** Equal values stay equal and different ones stay different, so the checkers decide as they would have. */

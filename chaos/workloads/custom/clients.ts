@@ -145,7 +145,7 @@ export class CustomClients implements Clients {
     const { outcome, error } = returned;
     const text = JSON.stringify(returned.value ?? null);
     const value = text.length > VALUE_CHARS_MAX ? text.slice(0, VALUE_CHARS_MAX) : returned.value;
-    const endedAt = complete(outcome, secrets.redactAll(value ?? null), error && secrets.redact(error));
+    const endedAt = complete(outcome, secrets.redactForeign(value ?? null), error && secrets.redact(error));
     this.#open.delete(giveUp);
     this.#calls.push({ workload, call, id, client, ...returned, value, invokedAt, endedAt });
     const { okAt = -1, error: before = '' } = this.#latest.get(f) ?? {};
