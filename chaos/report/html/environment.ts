@@ -35,7 +35,7 @@ export function environmentFacts(where: Environment): Markup {
     where.commit === null
       ? both('no git checkout', 'sem repositório git')
       : html`<code>${where.commit}</code>
-          ${where.dirty ? html`(${both('with uncommitted changes', 'com alterações não bem-sucedidas')})` : null}`;
+          ${where.dirty ? html`(${both('with uncommitted changes', 'com alterações não confirmadas')})` : null}`;
   return html`${fact(both('source', 'código-fonte'), source)}
   ${fact(both('machine', 'máquina'), machineOf(where))} ${fact(html`kernel`, where.kernel)}
   ${fact(html`Node.js`, where.node)}
