@@ -2,10 +2,9 @@
  * How the lab reads and writes keys of a target: by probes in the target's file, or by a module of its own. Keys and
  * values consist of a-z, 0-9 and `-`, so no adapter has to escape them.
  */
-import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import type { Adapter, Call } from '../workloads/adapter/adapter-types.ts';
-import { BadFileError } from '../core/util/files.ts';
+import { BadFileError, importModule } from '../core/util/files.ts';
 import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.ts';
 import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';
@@ -71,9 +70,7 @@ export function adapterOf({ read, write, cas, list, transfer, balances }: Operat
 
 /** @throws BadFileError */
 export async function importAdapter(file: string): Promise<Adapter> {
-  const module = (await import(pathToFileURL(file).href).catch((cause: unknown) => {
-    throw new BadFileError(`${file}: ${(cause as Error).message}`, { cause });
-  })) as { readonly default?: Partial<Adapter> };
+  const module = (await importModule(file)) as { readonly default?: Partial<Adapter> };
   if (typeof module.default?.read !== 'function' || typeof module.default.write !== 'function')
     throw new BadFileError(`${file}: its default export needs the functions read and write`);
   return module.default as Adapter;

@@ -1,6 +1,6 @@
 /** Where the services of a target keep their data: in volumes of the lab's own copy, which may lie on its disks. */
 import type { Disks } from '../backends/docker/disks.ts';
-import { mapValues } from './project.ts';
+import { mapValues } from '../core/util/map-values.ts';
 import type { ComposeService, Project } from './project.ts';
 import type { Description } from './target.ts';
 

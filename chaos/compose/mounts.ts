@@ -5,7 +5,8 @@
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 import { COMMON_DEVICES } from './powers.ts';
-import { boundPathOf, mapValues } from './project.ts';
+import { mapValues } from '../core/util/map-values.ts';
+import { boundPathOf } from './project.ts';
 import type { ComposeService, Project } from './project.ts';
 
 type Mount = NonNullable<ComposeService['volumes']>[number];

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { z } from 'zod';
 import { compose } from '../backends/docker/compose.ts';
 import type { ComposeOptions } from '../backends/docker/compose.ts';
+import { mapValues } from '../core/util/map-values.ts';
 import { isTcp, numberOf } from '../core/util/port.ts';
 import type { Port } from '../core/util/port.ts';
 
@@ -182,13 +183,6 @@ export function boundPathOf({
   const { device, o: flags } = options ?? {};
   const isBind = driver === 'local' && typeof flags === 'string' && /(^|,)r?bind(,|$)/.test(flags);
   return isBind && typeof device === 'string' && path.isAbsolute(device) ? device : null;
-}
-
-export function mapValues<A, B>(
-  all: Readonly<Record<string, A>>,
-  map: (one: A, name: string) => B,
-): Record<string, B> {
-  return Object.fromEntries(Object.entries(all).map(([name, one]) => [name, map(one, name)]));
 }
 
 /** Follows `network_mode`; compose refuses a cycle. @returns the service whose network it uses; null: it has none */

@@ -6,6 +6,7 @@ import { judged, sometimes } from './checker.ts';
 import type { Checker, Finding, Checking } from './checker.ts';
 import type { Op, OpOf } from './history/op.ts';
 import { LAB } from './history/events.ts';
+import { LimitExceededError } from './lab.ts';
 
 export const limits: Checker = {
   name: 'limits',
@@ -24,7 +25,7 @@ class Limits implements Checking {
 
   verdict(): Finding {
     const violations = this.#exceeded.map(({ value: { what, limitMs, seen }, time: at }) => ({
-      what: `timed out after ${limitMs / 1000} s waiting for ${what}; ${seen}`,
+      what: new LimitExceededError(what, limitMs, seen).message,
       at,
       node: null,
     }));

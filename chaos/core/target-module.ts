@@ -1,9 +1,7 @@
 /** A target that is written in code: a JavaScript or TypeScript module whose default export is a `Target`. */
-import { pathToFileURL } from 'node:url';
 import { z } from 'zod';
 import type { Target } from './target.ts';
-import { errorMessage } from './util/error-message.ts';
-import { BadFileError, Name } from './util/files.ts';
+import { BadFileError, importModule, Name } from './util/files.ts';
 
 const Method = z.custom((value) => typeof value === 'function', 'must be a function');
 const List = z.array(z.unknown());
@@ -27,9 +25,7 @@ export function isTargetModule(file: string): boolean {
 
 /** Runs the module's code. @throws BadFileError */
 export async function importTarget(file: string): Promise<Target> {
-  const loaded: unknown = await import(pathToFileURL(file).href).catch((error: unknown) => {
-    throw new BadFileError(`${file}: ${errorMessage(error)}`);
-  });
+  const loaded = await importModule(file);
   const [issue] = Module.safeParse(loaded).error?.issues ?? [];
   if (issue === undefined) return (loaded as { readonly default: Target }).default;
   throw new BadFileError(`${file} exports no target: ${issue.path.join('.')}: ${issue.message}`);

@@ -8,7 +8,7 @@ import { sampleProofs, sampleResults } from '../../test/support/lab/sample-resul
 import { SCENARIOS } from '../lattice/scenarios/index.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../core/run/verdict.ts';
-import { mapValues } from '../compose/project.ts';
+import { mapValues } from '../core/util/map-values.ts';
 import { loadKey } from './key.ts';
 import { renderVerified } from './text.ts';
 import { verifyPack, type Verified } from './verify.ts';

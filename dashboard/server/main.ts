@@ -80,8 +80,8 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
       // Loaded only here, so that a start without Docker does not wait for it.
       const { adoptComposeCluster } = await import('../../chaos/lattice/cluster/containers/adopted.ts');
       const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
-      const site = await adoptComposeCluster({ project: project === '' ? null : project, runId });
-      return withFaults(site);
+      const cluster = await adoptComposeCluster({ project: project === '' ? null : project, runId });
+      return withFaults(cluster);
     }
   }
 }

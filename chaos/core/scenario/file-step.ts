@@ -12,7 +12,8 @@ const BARE_MS_MIN = 100;
 /** With `each` of 20 nodes, the step still ends within the day that a schedule may last. */
 const SPAN_MAX_MS = 3_600_000;
 
-const TIMING = {
+/** The fields that every step has. */
+export const TIMING = {
   after: Duration.optional().describe('calm time after the recovery from all earlier steps; default 2s'),
   at: Duration.optional().describe('from the last recovery, without waiting for earlier steps'),
   for: Duration.default(5_000).describe('how long it lasts; a crash has no length'),

@@ -1,8 +1,10 @@
 /** Reads files that people write, in YAML or JSON. Every problem is reported at once, each with its line. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
 import { isAlias, isMap, isNode, isSeq, LineCounter, parseDocument } from 'yaml';
 import type { Document } from 'yaml';
 import { z } from 'zod';
+import { errorMessage } from './error-message.ts';
 
 /** A guess: far more than anybody writes by hand. */
 const FILE_BYTES_MAX = 1_048_576;
@@ -23,6 +25,13 @@ export function readText(file: string): string {
     const { code, message } = cause as NodeJS.ErrnoException;
     throw new BadFileError(`${file}: cannot be read (${code ?? message})`, { cause });
   }
+}
+
+/** Runs the module's code. @returns its exports. @throws BadFileError */
+export function importModule(file: string): Promise<unknown> {
+  return import(pathToFileURL(file).href).catch((cause: unknown) => {
+    throw new BadFileError(`${file}: ${errorMessage(cause)}`, { cause });
+  });
 }
 
 /** @param file its name in messages. @throws BadFileError */

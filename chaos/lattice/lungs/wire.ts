@@ -30,11 +30,12 @@ const CONTROL = 'GET /health?asked-in-the-open HTTP/1.0\r\n\r\n';
  *
  * @param peer a node that it reaches
  */
-export async function capture(site: OpenedCluster, node: string, peer: string): Promise<EndCapture> {
-  if (site.backend === 'simulated') return count(site, node);
-  const end = site.backend === 'containers' ? await tcpdump(site, node) : tapProxies(site, node);
+export async function capture(cluster: OpenedCluster, node: string, peer: string): Promise<EndCapture> {
+  if (cluster.backend === 'simulated') return count(cluster, node);
+  const end = cluster.backend === 'containers' ? await tcpdump(cluster, node) : tapProxies(cluster, node);
   return async () => {
-    const isSent = (await dial(site, node, peer, 'http', Buffer.from(CONTROL), 1).catch(() => null)) !== null;
+    const isSent =
+      (await dial(cluster, node, peer, 'http', Buffer.from(CONTROL), 1).catch(() => null)) !== null;
     const streams = await end();
     if (!isSent || !streams.http.some((stream) => stream.includes(CONTROL))) return null;
     return { p2p: sentOf(streams.p2p), http: sentOf(streams.http) };
@@ -47,21 +48,21 @@ export async function capture(site: OpenedCluster, node: string, peer: string): 
  * @returns the first `wanted` bytes of the answer, or fewer if the node closed the connection; null: no answer
  */
 export async function dial(
-  site: ContainerCluster | ProcessCluster,
+  cluster: ContainerCluster | ProcessCluster,
   from: string,
   to: string,
   lung: Lung,
   bytes: Buffer,
   wanted: number,
 ): Promise<Buffer | null> {
-  if (site.backend === 'containers') {
-    const script = `exec 2>/dev/null 3<>/dev/tcp/${named(site.nodes, to).address}/${PORTS[lung]} || exit 0
+  if (cluster.backend === 'containers') {
+    const script = `exec 2>/dev/null 3<>/dev/tcp/${named(cluster.nodes, to).address}/${PORTS[lung]} || exit 0
 base64 -d <<<"$1" >&3; timeout ${ANSWER_SECONDS} head -c ${wanted} <&3 | base64 -w0; echo ":\${PIPESTATUS[0]}"`;
-    const said = await named(site.nodes, from).sidecar.shell(script, bytes.toString('base64'));
+    const said = await named(cluster.nodes, from).sidecar.shell(script, bytes.toString('base64'));
     const [answer = '', exitCode] = said.split(':');
     return exitCode === undefined || exitCode === '124' ? null : Buffer.from(answer, 'base64');
   }
-  const link = site.links.all.find((one) => one.from === from && one.to === to && one.lung === lung);
+  const link = cluster.links.all.find((one) => one.from === from && one.to === to && one.lung === lung);
   return new Promise((resolve) => {
     let answer = Buffer.alloc(0);
     const socket = net.connect(link?.proxy.port ?? 0, '127.0.0.1', () => socket.write(bytes));
@@ -78,10 +79,13 @@ base64 -d <<<"$1" >&3; timeout ${ANSWER_SECONDS} head -c ${wanted} <&3 | base64 
 }
 
 /** The key that the members use now. */
-export async function clusterKeyOf(site: ContainerCluster | ProcessCluster, node: string): Promise<Buffer> {
-  const text = await (site.backend === 'containers'
-    ? named(site.nodes, node).inside('cat "$AETHEL_CLUSTER_KEY_FILE"')
-    : readFile(path.join(site.directory, 'cluster.key'), 'utf8'));
+export async function clusterKeyOf(
+  cluster: ContainerCluster | ProcessCluster,
+  node: string,
+): Promise<Buffer> {
+  const text = await (cluster.backend === 'containers'
+    ? named(cluster.nodes, node).inside('cat "$AETHEL_CLUSTER_KEY_FILE"')
+    : readFile(path.join(cluster.directory, 'cluster.key'), 'utf8'));
   return Buffer.from(/[0-9a-f]{64}/.exec(text)?.[0] ?? '', 'hex');
 }
 

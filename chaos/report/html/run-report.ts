@@ -79,7 +79,7 @@ function figures({ results, evidence: { proofs }, timeline }: ReportOf): Markup 
       <dt>${label}</dt>
       <dd>${value}</dd>
     </div>`;
-  const lost = results.checks.find(({ checker }) => checker.endsWith('no-lost-writes'));
+  const lost = results.checks.find(({ checker }) => checker === 'no-lost-writes');
   const spread = [
     figure(both('readable everywhere, median', 'legível em todos, mediana'), timeOf(0.5)),
     figure(both('readable everywhere, p99', 'legível em todos, p99'), timeOf(0.99)),

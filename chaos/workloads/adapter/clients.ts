@@ -12,6 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { errorMessage } from '../../core/util/error-message.ts';
+import { mapValues } from '../../core/util/map-values.ts';
 import type { Adapter, Asked, Call } from './adapter-types.ts';
 import { COMMON_ACCOUNT, isRead, isService, MISMATCH } from './adapter-lines.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
@@ -195,10 +196,7 @@ export class AdapterClients {
   redacted(final: Readback): Readback {
     const { secrets } = this.#modules;
     const registers =
-      final.registers &&
-      Object.fromEntries(
-        Object.entries(final.registers).map(([key, value]) => [key, value && secrets.aliasOf(value)]),
-      );
+      final.registers && mapValues(final.registers, (value) => value && secrets.aliasOf(value));
     return { ...final, registers };
   }
 

@@ -6,12 +6,11 @@ import type { Claims } from '../../core/history/properties.ts';
 import { LimitExceededError, NotSteadyError } from '../../core/lab.ts';
 import type { Lab } from '../../core/lab.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
-import { pollProblem, untilAborted } from '../../core/util/poll.ts';
+import { pollProblem } from '../../core/util/poll.ts';
 import type { Clients } from '../../core/workload.ts';
 import { ITEM_RULES } from './checkers.ts';
 import { CHECKED, LISTED } from './history.ts';
 import type { Listed } from './history.ts';
-import { UNENDED } from './host.ts';
 import type { Invoke, Returned } from './host.ts';
 import type { CallRecord } from './types.ts';
 
@@ -224,9 +223,7 @@ export class CustomClients implements Clients {
     } catch (error) {
       return { outcome: 'fail', error: errorMessage(error) };
     }
-    return untilAborted(this.#options.invoke({ path, context: { ...context, url } }, signal), signal).catch(
-      () => UNENDED,
-    );
+    return this.#options.invoke({ path, context: { ...context, url } }, signal);
   }
 
   #deadline(limitMs: number): AbortSignal {

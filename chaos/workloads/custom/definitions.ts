@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { checkersOf } from '../../core/run/judgement.ts';
 import { claimsOf } from '../../core/scenario/file.ts';
+import { TIMING } from '../../core/scenario/file-step.ts';
 import type { TargetSchema } from '../../core/scenario/target-schema.ts';
 import { verbsOf } from '../../core/scenario/verbs.ts';
 import { BadFileError, Duration, Name } from '../../core/util/files.ts';
@@ -16,7 +17,7 @@ export interface Definitions {
 }
 
 /** The fields of a step beside its verb. */
-const RESERVED = ['after', 'at', 'for', 'times', 'every', 'kind', 'nodes', 'ports'];
+const RESERVED = [...Object.keys(TIMING), 'kind', 'nodes', 'ports'];
 
 const Fn = z.literal('function', 'must be a function');
 const WorkloadOutline = z

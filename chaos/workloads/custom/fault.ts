@@ -1,16 +1,15 @@
 /** A user's fault as a kind of fault. Its function `isActive` is the proof, both of the fault and of the heal. */
 import type { Cluster } from '../../core/cluster.ts';
-import { evidenceOf, FaultError } from '../../core/fault.ts';
-import type { Evidence, Fault } from '../../core/fault.ts';
+import { FaultError } from '../../core/fault.ts';
+import type { Check, Fault } from '../../core/fault.ts';
 import type { FaultKind } from '../../core/fault-kind.ts';
-import { poll, untilAborted } from '../../core/util/poll.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
-import { UNENDED } from './host.ts';
+import { StepFault } from '../../faults/parts/steps.ts';
 import type { Invoke } from './host.ts';
 
 /** Guesses. */
 const STEP_LIMIT_MS = 60_000;
-const GONE = { everyMs: 250, budgetMs: 10_000 };
+const INTERRUPTED_LIMIT_MS = 10_000;
 
 /** @param hostOn how to call the functions on this cluster, and the signal that interrupts its run */
 export function customFault(
@@ -27,40 +26,38 @@ function faultOf(name: string, nodes: readonly string[], invoke: Invoke, interru
       nodes.map(async (victim) => {
         // After an interruption, `heal` still gets a moment.
         const signal = interrupt?.aborted
-          ? AbortSignal.timeout(GONE.budgetMs)
+          ? AbortSignal.timeout(INTERRUPTED_LIMIT_MS)
           : AbortSignal.any([AbortSignal.timeout(STEP_LIMIT_MS), ...(interrupt ? [interrupt] : [])]);
-        const invoking = invoke({ path: ['faults', name, step], context: { victim } }, signal);
-        const { outcome, value, error } = await untilAborted(invoking, signal).catch(() => UNENDED);
+        const { outcome, value, error } = await invoke(
+          { path: ['faults', name, step], context: { victim } },
+          signal,
+        );
         if (outcome === 'info') throw new FaultError(`${name}.${step} on ${victim}: ${error}`);
         return outcome === 'ok' ? value : false;
       }),
     );
-  const evidence = async (wanted: boolean): Promise<Evidence> => {
+  const checks = async (wanted: boolean): Promise<readonly Check[]> => {
     const answers = await each('isActive').catch((error: unknown) => nodes.map(() => String(error)));
-    const checks = answers.map((answer, i) => ({
+    return answers.map((answer, i) => ({
       claim: `isActive on ${nodes[i]} is ${wanted} (${JSON.stringify(answer)?.slice(0, 300)})`,
       holds: answer === wanted,
     }));
-    return evidenceOf(checks, { count: 0, bytes: 0 });
   };
-  let lifting: Promise<number> | undefined;
-  const lift = (): Promise<number> => (lifting ??= each('heal').then(Date.now));
-  return {
+  let isInjected = false;
+  let lifting: Promise<unknown> | undefined;
+  return new StepFault({
     name,
     means: `your function inject, on ${nodes.join(', ')}`,
     inject: async () => {
-      const beganAt = Date.now();
       await each('inject');
-      return { beganAt, completeAt: Date.now() };
+      isInjected = true;
     },
-    evidence: () => evidence(true),
-    lift,
-    heal: async () => {
-      await lift().catch(() => undefined);
-      return (
-        (await poll(() => evidence(false).then((found) => (found.ok ? found : null)), GONE)) ??
-        evidence(false)
-      );
+    inForce: () => checks(true),
+    lift: async () => {
+      // `heal` is called once. After a failed `inject`, it may fail for want of anything to undo.
+      lifting ??= each('heal');
+      await (isInjected ? lifting : lifting.catch(() => undefined));
     },
-  };
+    healed: () => checks(false),
+  });
 }

@@ -3,6 +3,7 @@
  * their `Outline`, and calls them with plain JSON, so that both work alike.
  */
 import { inspect, stripVTControlCharacters } from 'node:util';
+import { jsonOrText } from '../../core/util/json.ts';
 import type { Extensions, NodeHandle } from './types.ts';
 
 /** The extensions with the text `function` in place of each function. */
@@ -60,7 +61,7 @@ async function returnedOf(value: unknown): Promise<Returned> {
   if (!isResponse(value)) return { outcome: 'ok', value: jsonOf(value) };
   const { status } = value;
   const text = value.bodyUsed ? '' : await value.text();
-  if (status < 400) return { outcome: 'ok', value: { status, body: parsed(text) } };
+  if (status < 400) return { outcome: 'ok', value: { status, body: jsonOrText(text) } };
   return { outcome: status < 500 ? 'fail' : 'info', error: `${status} ${text.slice(0, 200)}`.trim() };
 }
 
@@ -73,19 +74,11 @@ function isResponse(value: unknown): value is Response {
 /** The result of a driver may have cycles or big integers. The call has succeeded all the same. */
 function jsonOf(value: unknown): unknown {
   try {
-    return parsed(
+    return jsonOrText(
       JSON.stringify(value, (_key, one: unknown) => (typeof one === 'bigint' ? String(one) : one)),
     );
   } catch {
     return undefined;
-  }
-}
-
-function parsed(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
   }
 }
 

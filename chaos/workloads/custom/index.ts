@@ -5,12 +5,14 @@ import { outcomeLane } from '../../core/lane.ts';
 import { claimsOf } from '../../core/scenario/file.ts';
 import type { TargetSchema } from '../../core/scenario/target-schema.ts';
 import { Budget } from '../../core/util/files.ts';
+import { untilAborted } from '../../core/util/poll.ts';
 import type { Workload } from '../../core/workload.ts';
 import { callClaims } from '../calls.ts';
 import { checkerOf, ITEM_CLAIMS, itemCheckers } from './checkers.ts';
 import { CustomClients, SETTLE_MS } from './clients.ts';
 import { definitionsOf } from './definitions.ts';
 import { customFault } from './fault.ts';
+import { UNENDED } from './host.ts';
 import type { Invoke, Outline } from './host.ts';
 import type { Hosted } from './module.ts';
 
@@ -29,12 +31,13 @@ export function extend(
   const { workloads, checks, faults } = definitionsOf(hosts, { ...target, ...withCustom(target, []) });
   /** by cluster: aborted when its run is interrupted */
   const signals = new WeakMap<Cluster, AbortSignal>();
+  /** Its calls end with their signal, also if the user's function ignores it. */
   const invokerOn =
     (cluster: Cluster): Invoke =>
     (invocation, signal) => {
       const [kind, name = ''] = invocation.path as [keyof Outline, string?];
       const host = hosts.find(({ outline }) => Object.hasOwn(outline[kind], name)) as Hosted;
-      return host.invokerOn(cluster)(invocation, signal);
+      return untilAborted(host.invokerOn(cluster)(invocation, signal), signal).catch(() => UNENDED);
     };
   const running: Partial<Workload> = {
     lanes: workloads.flatMap(({ name, calls }) => calls.map((call) => outcomeLane(`${name}.${call}`))),

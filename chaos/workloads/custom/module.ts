@@ -1,8 +1,6 @@
 /** A user's functions in the lab's own process: those of the module that a target names. */
-import { pathToFileURL } from 'node:url';
 import type { Cluster } from '../../core/cluster.ts';
-import { errorMessage } from '../../core/util/error-message.ts';
-import { BadFileError } from '../../core/util/files.ts';
+import { BadFileError, importModule } from '../../core/util/files.ts';
 import { hostOf, KINDS, outlineOf } from './host.ts';
 import type { Invoke, Outline } from './host.ts';
 import type { Extensions, NodeHandle } from './types.ts';
@@ -20,9 +18,7 @@ const OF_MODULES = ['default', '__esModule', 'module.exports'];
 
 /** Loads the module that a target names. Its functions run in the lab's process. @throws BadFileError */
 export async function importExtensions(file: string): Promise<Hosted> {
-  const module = (await import(pathToFileURL(file).href).catch((cause: unknown) => {
-    throw new BadFileError(`${file}: ${errorMessage(cause)}`, { cause });
-  })) as Extensions & { readonly default?: Extensions };
+  const module = (await importModule(file)) as Extensions & { readonly default?: Extensions };
   const extensions = { ...module.default, ...module };
   const outline = outlineOf(extensions);
   // A misspelt `checks` would pass without a word.

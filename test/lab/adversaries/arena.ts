@@ -42,14 +42,14 @@ type Claim = () => Promise<boolean>;
 
 export class Arena {
   readonly honest: readonly [RealNode, RealNode, RealNode];
-  readonly #site: ContainerCluster | ProcessCluster;
+  readonly #cluster: ContainerCluster | ProcessCluster;
   readonly #operator: Operator | null;
 
-  constructor(site: ContainerCluster | ProcessCluster, operator: Operator | null) {
-    const [first, second, third] = site.nodes;
+  constructor(cluster: ContainerCluster | ProcessCluster, operator: Operator | null) {
+    const [first, second, third] = cluster.nodes;
     if (!first || !second || !third) throw new RangeError(`an arena has ${HONEST} nodes`);
     this.honest = [first, second, third];
-    this.#site = site;
+    this.#cluster = cluster;
     this.#operator = operator;
   }
 
@@ -64,7 +64,7 @@ export class Arena {
 
   /** One more node starts, and an operator admits it. @param guest default: an honest node */
   async join(guest?: Guest): Promise<RealNode> {
-    const node = await this.#site.grow(guest);
+    const node = await this.#cluster.grow(guest);
     await this.#admit([node]);
     return node;
   }
@@ -88,7 +88,7 @@ export class Arena {
    */
   async putOut(word: 'revoke' | 'forget', id: string, remaining?: number): Promise<void> {
     if (this.#operator !== null)
-      return this.#operator.say(word, [id], this.honest[0].url, this.#site.apiToken);
+      return this.#operator.say(word, [id], this.honest[0].url, this.#cluster.apiToken);
     for (const node of this.honest) {
       const { status, body } = await this.ask(node, 'POST', '/api/lattice/members', { word, members: [id] });
       if (status !== 200) throw new ViolationError(`${node.name} answers ${status} to ${word}`);
@@ -98,7 +98,7 @@ export class Arena {
   }
 
   async ask(node: RealNode, method: string, path: string, data?: unknown): Promise<Answer> {
-    const { apiToken } = this.#site;
+    const { apiToken } = this.#cluster;
     const asked = axios.request<Answer['body']>({
       url: `${node.url}${path}`,
       method,
@@ -221,7 +221,7 @@ export class Arena {
   async #admit(nodes: readonly RealNode[]): Promise<void> {
     if (this.#operator === null) return;
     const ids = await Promise.all(nodes.map(async (node) => (await this.status(node)).peer_id));
-    await this.#operator.say('admit', ids, this.honest[0].url, this.#site.apiToken);
+    await this.#operator.say('admit', ids, this.honest[0].url, this.#cluster.apiToken);
   }
 }
 

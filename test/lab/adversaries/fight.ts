@@ -19,8 +19,8 @@ export async function fight(adversary: Adversary, backend: Backend, build: Build
   const operator = adversary.hasOperator === true ? new Operator() : null;
   const env = (await operator?.init()) ?? {};
   const [runId, prepare] = [newRunId(), { clocks: false, guests: true }];
-  const site = await openCluster(backend, { ...build, runId, nodes: HONEST, env, prepare });
-  const arena = new Arena(site, operator);
+  const cluster = await openCluster(backend, { ...build, runId, nodes: HONEST, env, prepare });
+  const arena = new Arena(cluster, operator);
   try {
     await arena.fill();
     await adversary.attack(arena);
@@ -28,11 +28,12 @@ export async function fight(adversary: Adversary, backend: Backend, build: Build
   } catch (error) {
     const directory = path.resolve(`chaos-results/${adversary.name}-${runId}`);
     mkdirSync(directory, { recursive: true });
-    for (const node of site.nodes) writeFileSync(path.join(directory, `${node.name}.log`), await node.logs());
+    for (const node of cluster.nodes)
+      writeFileSync(path.join(directory, `${node.name}.log`), await node.logs());
     const isHonestDown =
       error instanceof NodeStartError && arena.honest.some(({ name }) => name === error.node);
     throw isHonestDown ? new ViolationError(error.message) : error;
   } finally {
-    expect((await site.close()).leftovers).toEqual([]);
+    expect((await cluster.close()).leftovers).toEqual([]);
   }
 }
