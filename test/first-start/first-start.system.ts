@@ -45,7 +45,7 @@ describe.each(['current', 'oldest', 'installed'] as const)('the %s Compose', (ve
 
   it('passes `chaos doctor` before any image of the lab is there', async () => {
     const output = await terminal.run(`'${process.execPath}' '${ROOT}chaos/lattice/main.ts' doctor`);
-    expect(output).toMatch(/^yes +partition, containers/m);
+    expect(output).toMatch(/^ *yes +partition +supported$/m);
   });
 
   it.each(PROJECTS)('builds each image once, and pulls none of them: %s', async (files) => {
