@@ -1,10 +1,12 @@
 /** What the lattice's workloads share in a run: a client for every node, an observer, and the unique facts. */
+import { smallLimitsOf } from '../../node/protocol/small-limits.ts';
 import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
 import { Serial } from '../plugin.ts';
 import type { Lab, Schedule } from '../plugin.ts';
 import { Reachability } from './reachability.ts';
 import type { Member } from './member.ts';
+import { OBSERVED } from './observations.ts';
 import { Observer } from './observer.ts';
 import { Settings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
@@ -34,8 +36,10 @@ export function contextOf(lab: Lab, schedule: Schedule): Context {
   return context;
 }
 
-function open(lab: Lab, { settings }: Schedule): Context {
-  const { clients, 'status-every': statusEveryMs } = Settings.parse(settings);
+function open(lab: Lab, { settings, seed }: Schedule): Context {
+  const { clients, 'status-every': statusEveryMs, limits } = Settings.parse(settings);
+  const { stoppedMs, absenceMs } = smallLimitsOf(seed);
+  if (limits === 'small') lab.history.add(OBSERVED.limits.op({ stoppedMs, absenceMs }));
   const cluster = lab.cluster as OpenedCluster;
   const members = cluster.nodes.map((node) => ({
     node,

@@ -1,6 +1,6 @@
 /** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
 import { z } from 'zod';
-import { LongText, nodeEventType, ShortText } from '../plugin.ts';
+import { eventType, LongText, nodeEventType, ShortText } from '../plugin.ts';
 import { Found, key, label, listOf } from './store/calls.ts';
 
 const count = z.int().min(0);
@@ -46,6 +46,8 @@ const Traffic = z.strictObject({
 export type Traffic = z.infer<typeof Traffic>;
 
 export const OBSERVED = {
+  /** the nodes have small limits: a stopped member counts for `stoppedMs`, and a silent one for `absenceMs` */
+  limits: eventType('lattice', 'limits', z.strictObject({ stoppedMs: count, absenceMs: count })),
   /** this key was readable on the node for the first time */
   seen: observation('seen', key),
   /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */

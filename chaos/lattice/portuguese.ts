@@ -124,6 +124,10 @@ export const TRANSLATIONS: Translations = {
     'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
   "injects random faults for --duration, under the ledger's payers":
     'injeta falhas aleatórias por --duration, com os pagadores do livro-razão',
+  'nodes sleep and crash at each of their failpoints: nothing is lost':
+    'os nós pausam e caem em cada um de seus failpoints: nada se perde',
+  'with small limits, isolates a node, stops one, and wipes one: w= holds, and nothing is lost':
+    'com limites pequenos, isola um nó, para outro e apaga outro: w= vale, e nada se perde',
 
   // the timeline
   'Merkle root': 'raiz de Merkle',
@@ -133,6 +137,7 @@ export const TRANSLATIONS: Translations = {
   'P2P cut': 'P2P cortado',
   'HTTP cut': 'HTTP cortado',
   'both lungs cut': 'dois pulmões cortados',
+  failpoints: 'pontos de falha',
   'P2P port taken': 'porta P2P ocupada',
   '{mode} forced': '{mode} forçado',
   'automatic again': 'automático de novo',

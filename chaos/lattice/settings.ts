@@ -23,6 +23,8 @@ export const Settings = z.strictObject({
   clients: Pace.prefault({}),
   /** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
   'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
+  /** `small`: the nodes draw their page sizes, queue lengths and long timers from the seed of the run */
+  limits: z.enum(['default', 'small']).default('default'),
 });
 
 /** The claim of a checker that needs something that only some scenarios do. */

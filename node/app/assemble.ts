@@ -15,6 +15,7 @@ import { openState, type OpenState } from './open-state.ts';
 import { watchProtections } from './protections.ts';
 import { SecretWatch } from './secret-watch.ts';
 import { crash } from './crash.ts';
+import { armFailpoints } from './failpoints.ts';
 import { createApp } from '../http/app.ts';
 import type { HttpServer, ServedApp } from '../http/server/server.ts';
 import { askerOf } from '../lungs/http/server/askers.ts';
@@ -31,9 +32,10 @@ import type { BatchWriter, LatticeApi, NodeStatus, OperatorAction } from '../por
 import type { LatticeEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { auditEndIn, auditEndKey } from '../protocol/members/audit-end.ts';
+import { smallLimitsOf } from '../protocol/small-limits.ts';
 import { Api } from '../runtime/api.ts';
-import { ChangeLog } from '../runtime/change-log.ts';
-import { Driver, DRIVER_DEFAULTS } from '../runtime/driver.ts';
+import { CHANGE_LOG_DEFAULTS, ChangeLog, type ChangeLogOptions } from '../runtime/change-log.ts';
+import { Driver, DRIVER_DEFAULTS, type DriverOptions } from '../runtime/driver.ts';
 import { FAIR_SCHEDULER_DEFAULTS, FairScheduler } from '../runtime/fair-scheduler.ts';
 import { Intake } from '../runtime/intake.ts';
 import { Leaving } from '../runtime/leaving.ts';
@@ -90,6 +92,8 @@ export async function assembleNode(config: Config, host: NodeHost): Promise<Asse
 function connect(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
   const { logger, server, settings, end } = host;
   const { config, identity, storage, stateWatch, core, reserve, loss, isJoining } = state;
+  const options = runtimeOptionsOf(config, logger);
+  const failpoint = config.test.failpoints ? armFailpoints(config.stateDir, logger) : undefined;
   const metrics = new NodeMetrics({
     status: () => api.status(),
     checks: () => conditions.checks,
@@ -148,12 +152,13 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
         incidents.observeFlush(seconds);
       },
       onDurable: (group) => changes.onDurable(group),
+      failpoint,
       isWatched: (): boolean => changes.isWatched,
       seeds: (): number => (core.initialSync === 'done' ? 0 : seeds()),
     },
-    DRIVER_DEFAULTS,
+    options.driver,
   );
-  const changes = new ChangeLog({ clock, durable: (key) => driver.durable(key) });
+  const changes = new ChangeLog({ clock, durable: (key) => driver.durable(key) }, options.changeLog);
 
   const { met, wanted, lookups, addresses, discovery, seeds } = makePeerDiscovery(
     config,
@@ -266,7 +271,35 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       await audit.close();
     },
     audit: (action) => audit.append(action),
-    changeKeys: lungs.changeKeys,
+    changeKeys: (keys) => {
+      if (failpoint === undefined) return lungs.changeKeys(keys);
+      // A later change may overtake one that sleeps, so the newest keys count.
+      void failpoint('before-key-change')
+        .then(() => lungs.changeKeys(settings.config))
+        .then(() => failpoint('after-key-change'));
+    },
+  };
+}
+
+/** The defaults, or the small limits of a test. The core gets its part of them in core-options.ts. */
+function runtimeOptionsOf(
+  { test: { limitsSeed: seed } }: Config,
+  logger: NodeLogger,
+): { readonly driver: DriverOptions; readonly changeLog: ChangeLogOptions } {
+  if (seed === null) return { driver: DRIVER_DEFAULTS, changeLog: CHANGE_LOG_DEFAULTS };
+  const limits = smallLimitsOf(seed);
+  logger.warn('TEST MODE: the limits are small, and unsafe for real data', {
+    tag: 'STARTUP',
+    seed,
+    ...limits,
+  });
+  const { stepEntriesMax, wholeBytesMax, changeLogBytes } = limits;
+  return {
+    driver: {
+      ...DRIVER_DEFAULTS,
+      groupCommit: { ...DRIVER_DEFAULTS.groupCommit, stepEntriesMax, wholeBytesMax },
+    },
+    changeLog: { ...CHANGE_LOG_DEFAULTS, bytesMax: changeLogBytes },
   };
 }
 

@@ -6,6 +6,7 @@ import type { Config } from '../config/config.ts';
 import { memoryLimitBytes, stateBytesMaxOf } from '../config/memory.ts';
 
 import { CORE_DEFAULTS, type CoreOptions } from '../protocol/defaults.ts';
+import { smallLimitsOf, withSmallLimits } from '../protocol/small-limits.ts';
 
 type Settings = Pick<
   Config,
@@ -20,6 +21,7 @@ type Settings = Pick<
   | 'stateBytesMax'
   | 'storeBytesMax'
   | 'memoryMax'
+  | 'test'
 >;
 
 /** The core's defaults, with the operator's settings and the limits that follow from this machine's memory. */
@@ -29,7 +31,7 @@ export function coreOptionsOf(settings: Settings): CoreOptions {
   const { stateBytesMax, storeBytesMax, memoryMax } = settings;
   const memoryBytes = memoryLimitBytes(memoryMax);
   const { restBeatMs, suspectMs, restingSuspectMs, httpWarmMs } = deriveTimings(settings);
-  return {
+  const options: CoreOptions = {
     ...CORE_DEFAULTS,
     stateBytesMax: stateBytesMax ?? stateBytesMaxOf(memoryBytes),
     ...(storeBytesMax === null ? {} : { storeBytesMax }),
@@ -47,6 +49,8 @@ export function coreOptionsOf(settings: Settings): CoreOptions {
     },
     detector: { ...CORE_DEFAULTS.detector, suspicionMs, suspectMs, restingSuspectMs, httpWarmMs },
   };
+  const { limitsSeed } = settings.test;
+  return limitsSeed === null ? options : withSmallLimits(options, smallLimitsOf(limitsSeed));
 }
 
 interface Timings {

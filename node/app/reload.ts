@@ -149,6 +149,7 @@ const SETTINGS: SettingNames = {
     fileBytesMax: 'AETHEL_LOG_FILE_BYTES_MAX',
   },
   traces: { url: 'AETHEL_TRACES_URL', percent: 'AETHEL_TRACES_PERCENT' },
+  test: { limitsSeed: 'AETHEL_TEST_LIMITS_SEED', failpoints: 'AETHEL_TEST_FAILPOINTS' },
 };
 
 function differences(a: Config, b: Config): readonly string[] {

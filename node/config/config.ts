@@ -106,6 +106,8 @@ export interface Config {
   };
   /** `url` null: tracing is off */
   readonly traces: { readonly url: string | null; readonly percent: number };
+  /** for tests only; `limitsSeed` null: the limits are the usual ones */
+  readonly test: { readonly limitsSeed: number | null; readonly failpoints: boolean };
   /** path of the file that was read, for the start-up log; null: there was none */
   readonly envFile: string | null;
   /** values that were accepted but may not mean what was intended; for the start-up log */
@@ -336,6 +338,10 @@ function toConfig(variables: z.infer<typeof Variables>, { tokens, ...others }: O
       fileBytesMax: variables.AETHEL_LOG_FILE_BYTES_MAX,
     },
     traces: { url: variables.AETHEL_TRACES_URL ?? null, percent: variables.AETHEL_TRACES_PERCENT },
+    test: {
+      limitsSeed: variables.AETHEL_TEST_LIMITS_SEED ?? null,
+      failpoints: variables.AETHEL_TEST_FAILPOINTS,
+    },
   };
 }
 

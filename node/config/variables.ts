@@ -191,6 +191,17 @@ export const Variables = z.object({
   AETHEL_TRACES_PERCENT: integer(0, 100)
     .default(1)
     .describe('The share of writes that are traced. Use the same value on all nodes.'),
+  AETHEL_TEST_LIMITS_SEED: integer(0, 0xffff_ffff)
+    .optional()
+    .describe(
+      'For tests only. The node draws small pages, queues and timers from this seed, and a member that is silent ' +
+        'for a minute may stop counting. It must be the same on all nodes.',
+    ),
+  AETHEL_TEST_FAILPOINTS: flag()
+    .default(false)
+    .describe(
+      'For tests only. At its start, the node arms the next line of `failpoints` in its state directory.',
+    ),
 });
 
 /** Descriptions of the settings that other modules parse. */

@@ -11,21 +11,39 @@ import { AHEAD_MAX_MS } from './state/options.ts';
 import type { BodyReader } from './state/memory/bodies.ts';
 import type { FindShared } from './state/memory/packed-records.ts';
 import type { DiskQuota } from './state/quotas.ts';
-import { GOSSIP_DEFAULTS, type GossipOptions } from './gossip/options.ts';
+import {
+  GOSSIP_DEFAULTS,
+  QUEUES_DEFAULTS,
+  type GossipOptions,
+  type QueuesOptions,
+} from './gossip/options.ts';
 import { MEMBERS_DEFAULTS, type MembershipOptions } from './members/options.ts';
-import { SYNC_DEFAULTS, type SyncOptions } from './sync/options.ts';
+import {
+  ANSWER_DEFAULTS,
+  SESSION_DEFAULTS,
+  SYNC_DEFAULTS,
+  type AnswerOptions,
+  type SessionOptions,
+  type SyncOptions,
+} from './sync/options.ts';
 import { UPKEEP_DEFAULTS, type UpkeepOptions } from './upkeep/options.ts';
 
 /** The options of all modules, each documented in its own module. No two share a name. */
 export interface Policy
-  extends ContactOptions, GossipOptions, MembershipOptions, SyncOptions, UpkeepOptions {}
+  extends ContactOptions, GossipOptions, QueuesOptions, MembershipOptions, SyncOptions, UpkeepOptions {
+  readonly answer: AnswerOptions;
+  readonly session: SessionOptions;
+}
 
 export const POLICY_DEFAULTS: Policy = {
   ...CONTACT_DEFAULTS,
   ...GOSSIP_DEFAULTS,
+  ...QUEUES_DEFAULTS,
   ...MEMBERS_DEFAULTS,
   ...SYNC_DEFAULTS,
   ...UPKEEP_DEFAULTS,
+  answer: ANSWER_DEFAULTS,
+  session: SESSION_DEFAULTS,
 };
 
 export interface CoreModules {

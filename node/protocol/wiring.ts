@@ -17,7 +17,6 @@ import { Step } from './step.ts';
 import { answer } from './sync/answer.ts';
 import { Exchanges } from './sync/exchanges.ts';
 import { InitialSync } from './sync/initial-sync.ts';
-import { ANSWER_DEFAULTS } from './sync/options.ts';
 import type { Offered, SyncReply, SyncRequest } from './sync/messages.ts';
 import { RateLimiter } from './sync/rate-limiter.ts';
 import { Reconciler } from './sync/reconciler.ts';
@@ -244,8 +243,11 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     reconciler,
     initialSync,
     gossip,
-    answerTo: (message, offered, onTheirWay, recordsMax = ANSWER_DEFAULTS.recordsMax) =>
-      answer(message, { ...offered, acknowledge }, onTheirWay, replica, { ...ANSWER_DEFAULTS, recordsMax }),
+    answerTo: (message, offered, onTheirWay, recordsMax = Infinity) =>
+      answer(message, { ...offered, acknowledge }, onTheirWay, replica, {
+        ...policy.answer,
+        recordsMax: Math.min(recordsMax, policy.answer.recordsMax),
+      }),
   };
 }
 

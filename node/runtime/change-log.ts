@@ -27,7 +27,7 @@ export interface ChangeLogOptions {
 /**
  * Guesses: 8 MiB are some ten seconds of 3,000 small writes a second. Connections that break are back within seconds.
  */
-const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { bytesMax: 8_388_608, lingerMs: 60_000 };
+export const CHANGE_LOG_DEFAULTS: ChangeLogOptions = { bytesMax: 8_388_608, lingerMs: 60_000 };
 
 /** Overhead of a change besides key and value, estimated from V8's object sizes. */
 const CHANGE_BYTES = 250;

@@ -51,6 +51,7 @@ export interface DriverModules {
   readonly onFlushed?: (seconds: number) => void;
   /** see `GroupCommitModules` */
   readonly onDurable?: GroupCommitModules['onDurable'] & {};
+  readonly failpoint?: GroupCommitModules['failpoint'];
   /** whether somebody follows the flushes through `onDurable`, so that none may be deferred */
   readonly isWatched?: () => boolean;
   /** see `Now` */

@@ -21,6 +21,7 @@
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, BatchWriter, RecordBatch, Logger, StoreMeta } from '../ports.ts';
 import type { Effect, WriteRequest } from '../protocol/inputs-effects.ts';
+import type { ReachFailpoint } from '../protocol/failpoints.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
 import type { ReadView } from '../protocol/read-view.ts';
 import { recalled, type FormerRecord } from '../protocol/state/former-record.ts';
@@ -59,6 +60,8 @@ export interface GroupCommitOptions {
   readonly retryMs: number;
   /** A flush that takes longer counts as failed. Default 10 s, a guess; CockroachDB ends its process after 20 s. */
   readonly stallMs: number;
+  /** Default: `WHOLE_BYTES_MAX` of the state module. */
+  readonly wholeBytesMax?: number;
 }
 
 export const GROUP_COMMIT_DEFAULTS: GroupCommitOptions = {
@@ -96,6 +99,8 @@ export interface GroupCommitModules {
   readonly onFlushed?: (seconds: number) => void;
   /** Called when a group is durable. Everything stepped since then is in the next group. */
   readonly onDurable?: (group: Pick<Group, 'before' | 'changedKeys'>) => void;
+  /** absent: failpoints are off */
+  readonly failpoint?: ReachFailpoint | undefined;
 }
 
 /** A Merkle root, and the number of keys with a value under it. */
@@ -109,7 +114,7 @@ export class GroupCommit {
   readonly #modules: GroupCommitModules;
   readonly #options: GroupCommitOptions;
   readonly #watchdog: Watchdog;
-  readonly #metadata = new MetadataLog();
+  readonly #metadata: MetadataLog;
   /** writes that were not stepped yet, and how many entries they have */
   #writes: WriteRequest[] = [];
   #entries = 0;
@@ -133,6 +138,7 @@ export class GroupCommit {
   constructor(modules: GroupCommitModules, options: GroupCommitOptions) {
     this.#modules = modules;
     this.#options = options;
+    this.#metadata = new MetadataLog(options.wholeBytesMax);
     this.#watchdog = new Watchdog(modules.clock, options.stallMs, () => {
       const detail = `a write to the disk has not ended within ${options.stallMs} ms`;
       this.#fail(new StorageFailedError({ code: 'STALLED', detail }));
@@ -287,7 +293,13 @@ export class GroupCommit {
       this.#lastFlushAt = this.#modules.clock.monotonicMs();
       const hasWriters = group.requests.size > 0 || group.held.some(({ type }) => type === 'reply');
       // Read before the next step: a store that claimed to have seen records it lacks would refuse them for ever.
-      const stored = this.#store(group.batch(this.#metadata.next(this.#modules.core.metadata())));
+      const batch = group.batch(this.#metadata.next(this.#modules.core.metadata()));
+      const { failpoint } = this.#modules;
+      // mutation point: store-group
+      const stored =
+        failpoint === undefined
+          ? this.#store(batch)
+          : this.#storeWith(failpoint, batch, hasWriters, group.isPurge);
       // Only writers need this root. In back-to-back flushes, as during a snapshot, computing it would take longer
       // than storing the records.
       const state = hasWriters ? this.#state() : null;
@@ -332,10 +344,28 @@ export class GroupCommit {
   async #performAll(held: readonly HeldEffect[]): Promise<void> {
     const { perform } = this.#modules;
     const others = held.filter(({ type }) => type !== 'reply');
+    const failpoint = others.length < held.length ? this.#modules.failpoint : undefined;
+    if (failpoint !== undefined) await failpoint('before-acknowledgement');
     for (const effect of held) if (effect.type === 'reply') perform(effect);
+    if (failpoint !== undefined) await failpoint('after-acknowledgement');
     if (others.length > 0 && others.length < held.length)
       await new Promise<void>((resolve) => process.nextTick(resolve));
     for (const effect of others) perform(effect);
+  }
+
+  /** `#store` between its failpoints. */
+  async #storeWith(
+    failpoint: ReachFailpoint,
+    batch: RecordBatch,
+    hasWriters: boolean,
+    isPurge: boolean,
+  ): Promise<boolean> {
+    if (hasWriters) await failpoint('before-flush');
+    if (isPurge) await failpoint('before-purge');
+    if (!(await this.#store(batch))) return false;
+    if (hasWriters) await failpoint('after-flush');
+    if (isPurge) await failpoint('after-purge');
+    return true;
   }
 
   /** Tries until the store accepts the group. @returns false when the store refuses it and the node is stopping */
@@ -430,6 +460,8 @@ export class Group {
   #bytes = 0;
   /** somebody waits for it, or it is large */
   isUrgent = false;
+  /** a step has removed records without replacing them */
+  isPurge = false;
   /** in the order of the steps */
   held: HeldEffect[] = [];
   /** the writes with `w=` whose records are in this group; the core answers them in a later step */
@@ -446,6 +478,7 @@ export class Group {
   add({ put, remove, before, commits, sequence, wallMs, counter }: Persist): void {
     this.#meta = { sequence, wallMs, counter };
     this.#commits.push(...commits);
+    this.isPurge ||= put.length === 0 && remove.length > 0;
     for (const { serial, record, isRepair } of put) {
       this.#put.set(serial, record);
       this.#bytes += RECORD_BYTES + record.bytes.length;

@@ -76,6 +76,28 @@ export const MUTANTS: readonly Mutant[] = [
     backend: 'containers',
   },
   {
+    name: 'answers writers while the flush is under way',
+    promise: 'P1',
+    edits: [
+      {
+        point: 'store-group',
+        code: (it) =>
+          `${it} for (const effect of group.held) if (effect.type === 'reply') this.#modules.perform(effect);`,
+      },
+    ],
+    scenario: 'failpoints',
+    caughtBy: 'no-lost-writes',
+  },
+  {
+    name: 'stops counting a silent member as soon as a stopped one',
+    promise: 'P1',
+    edits: [
+      { point: 'is-absent', code: () => 'const isAbsent = this.#silentMs(entry) > this.#options.stoppedMs;' },
+    ],
+    scenario: 'small-limits',
+    caughtBy: 'write-acks',
+  },
+  {
     name: 'merges nothing that a session brings',
     promise: 'P2',
     edits: [

@@ -41,6 +41,8 @@ export interface LatticeOptions extends ClusterOptions {
   readonly prepare?: LatticePreparation;
   /** The zones of the first nodes, in their order. Default: no zones */
   readonly zones?: readonly string[];
+  /** the nodes draw small limits from this seed; default: they have the usual ones */
+  readonly limitsSeed?: number | undefined;
   /** further environment for every node, overriding the cluster's own */
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -48,6 +50,8 @@ export interface LatticeOptions extends ClusterOptions {
 export interface LatticePreparation extends Preparation {
   /** guests will join, and containers need an image for them; default false */
   readonly guests?: boolean;
+  /** the nodes may be armed with failpoints; default false */
+  readonly failpoints?: boolean;
   /** the image that containers start with; default: the image under test */
   readonly firstImage?: string | undefined;
 }

@@ -24,7 +24,13 @@ export type OpenOptions = LatticeOptions &
 /** @throws BackendUnavailableError, NodeStartError, or the signal's reason */
 export async function openCluster(backend: Backend, options: OpenOptions): Promise<RealCluster>;
 export async function openCluster(backend: LabBackend, options: OpenOptions): Promise<OpenedCluster>;
-export async function openCluster(backend: LabBackend, options: OpenOptions): Promise<OpenedCluster> {
+export async function openCluster(backend: LabBackend, given: OpenOptions): Promise<OpenedCluster> {
+  const env = {
+    ...(given.limitsSeed !== undefined && { AETHEL_TEST_LIMITS_SEED: String(given.limitsSeed) }),
+    ...(given.prepare?.failpoints === true && { AETHEL_TEST_FAILPOINTS: 'true' }),
+    ...given.env,
+  };
+  const options = { ...given, env };
   switch (backend) {
     case 'containers':
       return withFaults(await (await import('./containers/cluster.ts')).startContainerCluster(options));

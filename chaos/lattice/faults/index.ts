@@ -3,6 +3,7 @@ import { BUILT_IN_FAULTS, preparationFor } from '../../plugin.ts';
 import type { FaultKind, FaultSpec } from '../../plugin.ts';
 import type { LatticePreparation } from '../cluster/cluster.ts';
 import { lungsOf } from '../cluster/lungs.ts';
+import { failpoint } from './failpoint.ts';
 import { liar } from './liar.ts';
 import { newKey } from './new-key.ts';
 import { p2pPortTaken } from './p2p-port-taken.ts';
@@ -21,6 +22,7 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
   newKey,
   liar,
   p2pPortTaken,
+  failpoint,
 ];
 
 /** What the lattice needs before its nodes start, to support these faults. */
@@ -29,6 +31,7 @@ export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePrepa
   return {
     ...preparationFor(LATTICE_FAULTS, specs),
     guests: specs.some(({ kind }) => kind === liar.name),
+    failpoints: specs.some(({ kind }) => kind === failpoint.name),
     firstImage: origins.find((from) => typeof from === 'string'),
   };
 }

@@ -138,6 +138,7 @@ export class Members {
     if (this.#awakeMs - this.#sweptAt < everyMs) return;
     this.#sweptAt = this.#awakeMs;
     for (const [id, entry] of this.#entries) {
+      // mutation point: is-absent
       const isAbsent = this.#silentMs(entry) > this.#options.absenceMs;
       // Nobody watches an absent member, so the lack of rumours about it says nothing.
       if (!isAbsent && isPresumed(id)) {

@@ -13,14 +13,7 @@ import type { AckFailure } from './ack-requests.ts';
 import { Announcements } from './announcements.ts';
 import { Acks, type Done, type Named, type ZonesOf } from './acks.ts';
 import type { Awaited, BatchAcknowledgement, Relayed } from './batch.ts';
-import {
-  ACK_PATIENCE_MS,
-  ANNOUNCEMENTS_DEFAULTS,
-  FED_MS,
-  PUSHES_DEFAULTS,
-  RUMORS_DEFAULTS,
-  type GossipOptions,
-} from './options.ts';
+import { ACK_PATIENCE_MS, FED_MS, type QueuesOptions, type GossipOptions } from './options.ts';
 import { Pushes } from './pushes.ts';
 import { Relays } from './relays.ts';
 import { Rumors } from './rumors.ts';
@@ -91,7 +84,7 @@ interface Batch {
 export class Gossip {
   readonly #modules: GossipModules;
   readonly #options: GossipOptions;
-  readonly #rumors = new Rumors(RUMORS_DEFAULTS);
+  readonly #rumors: Rumors;
   readonly #announcements: Announcements;
   readonly #pushes: Pushes;
   readonly #acks: Acks;
@@ -101,11 +94,12 @@ export class Gossip {
   /** ms, monotonic */
   #fedAt = Number.NEGATIVE_INFINITY;
 
-  constructor(modules: GossipModules, options: GossipOptions) {
+  constructor(modules: GossipModules, options: GossipOptions & QueuesOptions) {
     this.#modules = modules;
     this.#options = options;
-    this.#announcements = new Announcements(ANNOUNCEMENTS_DEFAULTS, modules.rng);
-    this.#pushes = new Pushes(modules.step, PUSHES_DEFAULTS);
+    this.#rumors = new Rumors(options.rumors);
+    this.#announcements = new Announcements(options.announcements, modules.rng);
+    this.#pushes = new Pushes(modules.step, options.pushes);
     this.#acks = new Acks(Math.floor(modules.rng() * 2 ** 32), modules.zonesOf);
     this.#relays = new Relays(options.relayGatherMs);
   }

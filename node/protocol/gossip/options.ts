@@ -117,6 +117,20 @@ export const ANNOUNCEMENTS_DEFAULTS: AnnouncementsOptions = {
   spreadMs: 60,
 };
 
+// ── gossip.ts ────────────────────────────────────────────────────────────────────────────────────────────────────────
+
+export interface QueuesOptions {
+  readonly rumors: RumorsOptions;
+  readonly pushes: PushesOptions;
+  readonly announcements: AnnouncementsOptions;
+}
+
+export const QUEUES_DEFAULTS: QueuesOptions = {
+  rumors: RUMORS_DEFAULTS,
+  pushes: PUSHES_DEFAULTS,
+  announcements: ANNOUNCEMENTS_DEFAULTS,
+};
+
 // ── ack-requests.ts ──────────────────────────────────────────────────────────────────────────────────────────────────
 
 export interface AckRequestsOptions {

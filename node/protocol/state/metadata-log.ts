@@ -25,6 +25,11 @@ export class MetadataLog {
   /** size of the full metadata and its addenda */
   #storedBytes = 0;
   #number = 0;
+  readonly #wholeBytesMax: number;
+
+  constructor(wholeBytesMax = WHOLE_BYTES_MAX) {
+    this.#wholeBytesMax = wholeBytesMax;
+  }
 
   /** The store must get every piece, in this order. */
   next(current: CurrentMetadata): MetadataUpdate {
@@ -38,7 +43,7 @@ export class MetadataLog {
       return { metadata: addendum, follows };
     }
     const whole = encodeMetadata(current);
-    if (current.members.length <= WHOLE_MEMBERS_MAX && whole.length <= WHOLE_BYTES_MAX) {
+    if (current.members.length <= WHOLE_MEMBERS_MAX && whole.length <= this.#wholeBytesMax) {
       this.#last = null;
       return { metadata: whole };
     }

@@ -352,7 +352,11 @@ export class Delta {
     const vector = this.#notNeeded(replica);
     vector.join(elsewhere);
     this.#told = vector.clone();
-    const bytesMax = Math.min(this.#limits.pull, this.#share.pageBytes(this.#pagesAsked));
+    const bytesMax = Math.min(
+      this.#options.pullBytesMax,
+      this.#limits.pull,
+      this.#share.pageBytes(this.#pagesAsked),
+    );
     this.#pagesAsked += 1;
     return { type: 'delta', root: replica.root(), vector, after, bytesMax, records };
   }

@@ -168,6 +168,8 @@ export const ANSWER_DEFAULTS: AnswerOptions = {
 // ── delta.ts, transfers.ts ───────────────────────────────────────────────────────────────────────────────────────────
 
 export interface DeltaOptions {
+  /** Bytes of records asked for in one page. Default 3.5 MiB, as much as a reply may have. */
+  readonly pullBytesMax: number;
   /**
    * Bytes of records pushed in one request. Default 512 KiB, about 2,000 records: the peer verifies them before it
    * answers.
@@ -206,6 +208,7 @@ export interface SessionOptions extends DeltaOptions, TransferOptions {
 }
 
 export const SESSION_DEFAULTS: SessionOptions = {
+  pullBytesMax: PULL_BYTES_MAX,
   pushBytesMax: PUSH_BYTES_MAX,
   pushRecordsMax: 2_048,
   passesMax: 3,

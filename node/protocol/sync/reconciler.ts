@@ -23,7 +23,7 @@ import {
   BEACON_RANGES_MAX,
   BEACON_WRITERS_MAX,
   EQUAL_ROOTS_WAIT_MS,
-  SESSION_DEFAULTS,
+  type SessionOptions,
   SESSION_JITTER,
   UNASKED_MS,
   type SyncOptions,
@@ -62,16 +62,18 @@ export interface ReconcilerModules {
 
 const NO_DOTS = new VersionVector();
 
+type ReconcilerOptions = SyncOptions & { readonly session: SessionOptions };
+
 /** Starts, continues and ends this node's sessions of anti-entropy. */
 export class Reconciler {
   readonly #modules: ReconcilerModules;
-  readonly #options: SyncOptions;
+  readonly #options: ReconcilerOptions;
   readonly #peers = new Map<NodeId, PeerSyncState>();
   readonly #sessions = new Map<NodeId, Session>();
   readonly #donors: DonorSelector;
   readonly pruner: SupersededPruner;
 
-  constructor(modules: ReconcilerModules, options: SyncOptions) {
+  constructor(modules: ReconcilerModules, options: ReconcilerOptions) {
     this.#modules = modules;
     this.#options = options;
     this.pruner = new SupersededPruner(modules.replica);
@@ -303,7 +305,7 @@ export class Reconciler {
     const conditions = { isStuck, isMassCollecting, ...due };
     const session = new Session(
       { peer: id, lung, at: step.now, roots, exchanged, limits, share, ...conditions },
-      SESSION_DEFAULTS,
+      this.#options.session,
     );
     this.#sessions.set(id, session);
     // A routine comparison is no sign that anything is missing.

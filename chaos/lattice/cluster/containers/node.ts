@@ -40,10 +40,14 @@ const NOWHERE = 'http://127.0.0.1:1';
 const ABANDONED = 'it was given up';
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
+/** The exit code after SIGKILL. */
+const KILLED = 137;
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly idlePorts = IDLE_PORTS;
   readonly clock = fakedClock(this, () => timeOf({ url: this.url, apiToken: this.#lattice.apiToken }));
+  /** It is armed with a failpoint, so an end by SIGKILL is no death. */
+  expectsSigkill = false;
   readonly #lattice: LatticeModules;
   #stateDirectory: string | null = null;
   #isPinned = false;
@@ -212,6 +216,8 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   }
 
   protected override died(death: Death): void {
+    // The engine may have restarted it before the event with its exit code came.
+    if (this.expectsSigkill && (death.exitCode ?? KILLED) === KILLED) return;
     if (this.#phase === 'served') super.died(death);
     else this.#phase = 'failed';
   }

@@ -52,6 +52,8 @@ interface ProcessNodeOptions {
 export class ProcessNode implements LatticeNode {
   readonly name: string;
   readonly freezeMethods = ['sigstop'] as const;
+  /** It is armed with a failpoint, so an end by SIGKILL is no death. */
+  expectsSigkill = false;
   readonly #options: ProcessNodeOptions;
   readonly #logFile: string;
   #child: ChildProcess | null = null;
@@ -239,7 +241,8 @@ export class ProcessNode implements LatticeNode {
     this.#child = null;
     this.#state = 'stopped';
     this.#options.onChange();
-    if (this.#serves) void this.#tellDeath(child.exitCode);
+    const isExpected = this.expectsSigkill && child.signalCode === 'SIGKILL';
+    if (this.#serves && !isExpected) void this.#tellDeath(child.exitCode);
     this.#serves = false;
   }
 

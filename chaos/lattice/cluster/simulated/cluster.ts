@@ -4,6 +4,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { CORE_DEFAULTS } from '../../../../node/protocol/defaults.ts';
+import { smallLimitsOf, withSmallLimits } from '../../../../node/protocol/small-limits.ts';
 import { makeHosts } from '../../../../sim/cluster.ts';
 import type { DiskImage } from '../../../../sim/disk.ts';
 import { Faults } from '../../../../sim/faults.ts';
@@ -28,7 +29,7 @@ import { SimulatedClient } from './client.ts';
 import { networkOf } from './network.ts';
 import { VirtualTime } from './time.ts';
 
-export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId'> {
+export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId' | 'limitsSeed'> {
   readonly seed: number;
 }
 
@@ -52,7 +53,7 @@ export class SimulatedCluster implements LatticeCluster {
   readonly #passing: Promise<Error | null>;
   #dropped = 0;
 
-  constructor({ nodes, runId, seed }: SimulatedOptions) {
+  constructor({ nodes, runId, seed, limitsSeed }: SimulatedOptions) {
     this.runId = runId;
     this.simulation = new World({ seed, ...WORLD_DEFAULTS });
     this.rules = new Faults(nodes);
@@ -67,7 +68,8 @@ export class SimulatedCluster implements LatticeCluster {
       hosts: Array.from({ length: nodes }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
       topology: topologyOf(seed, nodes, null),
       wire: true,
-      core: CORE_DEFAULTS,
+      core:
+        limitsSeed === undefined ? CORE_DEFAULTS : withSmallLimits(CORE_DEFAULTS, smallLimitsOf(limitsSeed)),
       sabotage: {},
       watch: null,
       keepsEvents: false,

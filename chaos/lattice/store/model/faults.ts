@@ -4,8 +4,9 @@ import type { FaultWindow } from '../../windows.ts';
 import { holdsGrudge } from '../../../plugin.ts';
 import type { Write } from '../writes.ts';
 
-/** A member that was stopped by SIGTERM no longer counts after this time (docs/how-to/members.md). */
-const REST_MS = 30_000;
+/** For how long a member counts after SIGTERM, and while it is silent (docs/how-to/members.md). */
+export type MemberTimes = Readonly<Record<'stoppedMs' | 'absenceMs', number>>;
+const MEMBER_TIMES: MemberTimes = { stoppedMs: 30_000, absenceMs: Infinity };
 /** It counts again once the others have heard it. */
 const RETURN_MS = 15_000;
 
@@ -13,8 +14,10 @@ export class Faults {
   readonly #nodes: readonly string[];
   readonly #windows: readonly FaultWindow[];
   readonly #destroying: readonly FaultWindow[];
+  readonly #times: MemberTimes;
 
-  constructor(nodes: readonly string[], windows: readonly FaultWindow[]) {
+  constructor(nodes: readonly string[], windows: readonly FaultWindow[], times = MEMBER_TIMES) {
+    this.#times = times;
     this.#nodes = nodes;
     this.#windows = windows;
     this.#destroying = windows.filter(({ destroysState }) => destroysState);
@@ -59,8 +62,12 @@ export class Faults {
 
   /** The fewest members that must have this write on disk. An operator may have removed those without a state. */
   needOf({ call: { w }, invokedAt, endedAt }: Write): number {
+    const { stoppedMs, absenceMs } = this.#times;
+    // A fault that outlasts the absence time may leave each node with a majority of its own.
+    const recent = during(this.#windows, invokedAt - RETURN_MS, endedAt);
+    if (recent.some(({ begunAt, goneAt }) => begunAt + absenceMs <= Math.min(endedAt, goneAt))) return 1;
     const resting = this.#windows
-      .filter(({ spec, begunAt, goneAt }) => isStop(spec) && begunAt + REST_MS <= Math.min(endedAt, goneAt))
+      .filter(({ spec, begunAt, goneAt }) => isStop(spec) && begunAt + stoppedMs <= Math.min(endedAt, goneAt))
       .flatMap(({ nodes, goneAt }) => (goneAt + RETURN_MS >= invokedAt ? nodes : []));
     const gone = this.destroyedCount(-Infinity, endedAt) + new Set(resting).size;
     const members = Math.max(1, this.#nodes.length - gone);

@@ -12,6 +12,7 @@ import { writesOf } from '../writes.ts';
 import type { Write } from '../writes.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../../keys.ts';
 import { Faults } from './faults.ts';
+import type { MemberTimes } from './faults.ts';
 import { CLOCK_AFTERMATH_MS, hasTtl, isOneRecord, KeyModel } from './key.ts';
 import type { Anomaly, Read } from './key.ts';
 import type { Property, Situation } from './properties.ts';
@@ -49,6 +50,7 @@ export class StoreModel {
   /** what the node that is being read has of each key */
   readonly #final = new Map<string, readonly string[]>();
   #faults: Faults | null = null;
+  #memberTimes: MemberTimes | undefined;
 
   constructor(nodes: readonly string[]) {
     this.#nodes = nodes;
@@ -60,6 +62,7 @@ export class StoreModel {
     const call = this.#calls.add(op);
     this.#wrote(writesOf(call));
     if (call !== null) this.#ended(call);
+    if (OBSERVED.limits.is(op)) this.#memberTimes = op.value;
     if (LAB.died.is(op)) this.#deaths.push(op);
     if (OBSERVED.seen.is(op)) {
       const model = this.#keys.get(op.value);
@@ -74,7 +77,7 @@ export class StoreModel {
   /** Judges all that clients have done. Only the first call does anything. */
   judge(): Faults {
     if (this.#faults !== null) return this.#faults;
-    const faults = new Faults(this.#nodes, this.#windows.all);
+    const faults = new Faults(this.#nodes, this.#windows.all, this.#memberTimes);
     this.#faults = faults;
     this.#wrote(this.#calls.close().flatMap(writesOf));
     for (const read of this.#reads.splice(0)) {

@@ -1,0 +1,7 @@
+# The fault reads the node's own list of points, so a new point needs no change here.
+name: failpoints
+hypothesis: 'nodes sleep and crash at each of their failpoints: nothing is lost'
+# With the default limits, the first purge comes after a quarter of a minute.
+limits: small
+steps:
+  - { failpoint: all, after: 0ms }

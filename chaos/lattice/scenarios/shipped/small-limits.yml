@@ -1,0 +1,8 @@
+# Pages hold a few records, and a stopped member no longer counts after two seconds. A silent one must go on counting.
+name: small-limits
+hypothesis: 'with small limits, isolates a node, stops one, and wipes one: w= holds, and nothing is lost'
+limits: small
+steps:
+  - { isolate: first, after: 0ms, for: 6s }
+  - { stop: second, after: 0ms, for: 4s }
+  - { wipe: third, after: 0ms, for: 100ms }
