@@ -1,5 +1,5 @@
 /**
- * Visits the node's failpoints. At each one the node first sleeps and goes on; the next time it sleeps and kills itself.
+ * Visits the node's failpoints. At each one a node first sleeps and goes on. The next time it sleeps and kills itself.
  * A restart takes seconds, so the nodes share the points and visit them at the same time. Each node gets its whole
  * sequence at once, and the start after one crash arms the next point.
  */
@@ -15,9 +15,9 @@ import { whyNotOwn } from './own-cluster.ts';
 const POINTS = Object.keys(FAILPOINTS) as Failpoint[];
 /** Long enough for an answer to reach its client, and below the time after which a member is suspected. */
 const ACTIONS = 'sleep:300 crash:300';
-/** A purge with the default limits takes a quarter of a minute. Each look reads the whole log. */
-const VISIT = { everyMs: 250, budgetMs: 60_000 };
-const START = { everyMs: 50, budgetMs: 30_000 };
+/** On a busy machine a start took 18 s, and a purge waits for all nodes. Each look reads the whole log. */
+const VISIT = { everyMs: 250, budgetMs: 120_000 };
+const START = { everyMs: 50, budgetMs: 60_000 };
 
 const fields = {
   nodes,

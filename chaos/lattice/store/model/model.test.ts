@@ -67,6 +67,11 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   ],
   [
     'write-acks',
+    'with small limits, a node that is cut off accepts w=majority',
+    (s) => (small(s, 60_000), cutOff(s), s.write('a', 1_500, 'x', 2, { w: 'majority' })),
+  ],
+  [
+    'write-acks',
     'the answer counts too few members',
     (s) => s.write('a', 100, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 }),
   ],
@@ -296,6 +301,18 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
     (s) => (stopped(s, 40_000), s.write('a', 32_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })),
   ],
   [
+    'with small limits, w=all does not wait for a member that was stopped 2 s ago',
+    (s) => (
+      small(s, 60_000),
+      stopped(s, 40_000),
+      s.write('a', 3_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })
+    ),
+  ],
+  [
+    'a node accepts w=majority in a cut that has outlasted the absence time',
+    (s) => (small(s, 400), cutOff(s), s.write('a', 1_500, 'x', 2, { w: 'majority' })),
+  ],
+  [
     'a value expires on time',
     (s) => (s.write('a', 100, 'k', 2, { ttlMs: 1_000 }), s.read('a', 1_100, 'k', []), s.finish(END, {})),
   ],
@@ -370,6 +387,10 @@ function hit(
   at = 1_000,
 ): void {
   story.fault({ kind, nodes: [node] }, at, at + 1_000, [node]);
+}
+
+function small(story: Story, absenceMs: number): void {
+  story.lines.push({ ...OBSERVED.limits.op({ stoppedMs: 1_000, absenceMs }), time: 0 });
 }
 
 function cutOff(story: Story, grudges = isolate(NODES, 'a')): void {
