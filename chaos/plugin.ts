@@ -13,7 +13,7 @@ export { FILES, newRunId } from './core/run/run-directory.ts';
 export type { RunOptions } from './core/run/run.ts';
 export { failedIn } from './core/run/shrink.ts';
 export { standaloneLab } from './core/standalone-lab.ts';
-export type { Target } from './core/target.ts';
+export type { GateEntry, Target } from './core/target.ts';
 export type { Translations } from './report/translation.ts';
 export { runAndReport } from './report/write.ts';
 export type { PluginModule } from './session/subject.ts';
@@ -38,7 +38,14 @@ export { checkersOf } from './core/run/judgement.ts';
 
 // Scenarios: which fault hits which nodes, and when. The nemesis plays them.
 export { Nemesis, type ActiveFault } from './core/nemesis/nemesis.ts';
-export { endOf, specsOf, type ActionStep, type Schedule, type Step } from './core/nemesis/schedule.ts';
+export {
+  endOf,
+  specsOf,
+  type ActionStep,
+  type Chapter,
+  type Schedule,
+  type Step,
+} from './core/nemesis/schedule.ts';
 export { readScenarioFile, scenarioOf } from './core/scenario/file.ts';
 export type { Scenario } from './core/scenario/scenario.ts';
 export { scheduled, type PlanContext, type Planned } from './core/scenario/scheduled.ts';

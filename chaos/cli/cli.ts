@@ -6,6 +6,7 @@ import { whole } from '../core/util/whole-number.ts';
 import type { Command, Choices } from './command-options.ts';
 import { KINDS } from '../explore/draw.ts';
 import type { KindName } from '../explore/draw.ts';
+import type { GateChoices } from '../core/run/gate.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import { inCheckout, IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
 import { KEY_FILE } from '../pack/key.ts';
@@ -35,6 +36,10 @@ const OPTIONS = {
     'enforce the time budgets on real nodes, over many rounds',
   ).hideHelp(IS_PACKAGED),
   quick: new Option('--quick', 'only the few scenarios that every change must pass').hideHelp(IS_PACKAGED),
+  shard: new Option(
+    '--shard <index/count>',
+    'only this part of the gate, such as 2/3, for one of several CI jobs',
+  ).argParser(shardOf),
   failFast: new Option('--fail-fast', 'stop at the first scenario that keeps the gate from passing'),
   allowSkip: new Option(
     '--allow-skip <scenarios...>',
@@ -79,6 +84,7 @@ type Given = Readonly<
     var?: string[];
     cluster?: LabBackend;
     allowSkip?: string[];
+    shard?: GateChoices['shard'];
     profile?: string[];
     envFile?: string[];
     start?: boolean;
@@ -101,13 +107,14 @@ const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'stri
 const COMMANDS: Readonly<Record<string, Definition>> = {
   gate: {
     says: `run all scenarios of the resilience gate${inCheckout(' (default command; `help gate` lists its options)')}`,
-    options: [...OF_A_RUN, 'quick', 'failFast', 'allowSkip'],
-    read: ({ failFast, allowSkip, ...given }, _, seed) => ({
+    options: [...OF_A_RUN, 'quick', 'shard', 'failFast', 'allowSkip'],
+    read: ({ failFast, allowSkip, shard, ...given }, _, seed) => ({
       command: 'gate',
       ...runOf(given, seed),
       quick: given.quick === true,
       failFast,
       allowSkip,
+      shard,
     }),
   },
   'run [scenario]': {
@@ -316,6 +323,12 @@ function appended(text: string, earlier: readonly string[] = []): readonly strin
 
 function refuse(why: string): never {
   throw new UsageError(why);
+}
+
+function shardOf(text: string): GateChoices['shard'] {
+  const [index = 0, count = 0] = /^\d{1,3}\/\d{1,3}$/.test(text) ? text.split('/').map(Number) : [];
+  if (index >= 1 && index <= count) return { index, count };
+  throw new InvalidArgumentError('It must be like 2/3: the second of three parts.');
 }
 
 function durationOf(text: string): number {

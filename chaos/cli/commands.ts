@@ -16,9 +16,9 @@ import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
 import { performPack, performVerify } from '../pack/commands.ts';
 import { isOfTarget } from '../core/run/results.ts';
-import type { Results } from '../core/run/results.ts';
+import type { Gate, Results } from '../core/run/results.ts';
 import { oneLine, told, toldShrunk } from '../report/text.ts';
-import { runOf } from '../core/run/gate.ts';
+import { runOf, runsOf } from '../core/run/gate.ts';
 import type { GateOptions } from '../core/run/gate.ts';
 import { recordedIn } from '../core/run/replay.ts';
 import type { GateEntry, Target } from '../core/target.ts';
@@ -101,9 +101,23 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
     throw new UsageError(`${command.target} has no gate; use run with an experiment`);
   if (command.quick && !target.gate.some(({ quick }) => quick))
     throw new UsageError('this target has no quick scenarios; leave out --quick');
-  const { results, directory } = await runGateAndReport(gateOptionsOf(command, target, signal));
+  const options = gateOptionsOf(command, target, signal);
+  if (runsOf(options).length === 0) throw new UsageError('this shard has no scenario; use fewer shards');
+  const { results, directory } = (await failedInSimulation(options)) ?? (await runGateAndReport(options));
   addToJson({ ...results, directory });
   return EXIT_CODES[results.verdict];
+}
+
+/** The simulator is exact and needs seconds, so it goes first. @returns its gate if that has failed or was stopped */
+async function failedInSimulation(options: GateOptions): Promise<Gate | null> {
+  if (options.backend === 'simulated' || options.target.backends?.includes('simulated') !== true) return null;
+  print('the gate on simulated nodes');
+  const simulated = { ...options, backend: 'simulated', roundsOf: () => 1 } as const;
+  const isFinal = ({ results }: Gate): boolean => !['pass', 'inconclusive'].includes(results.verdict);
+  const gate = await runGateAndReport(simulated, runAndReport, isFinal);
+  if (isFinal(gate)) return gate;
+  print(`the gate on ${options.backend}`);
+  return null;
 }
 
 async function performRun(command: RunCommand, target: Target, signal: AbortSignal): Promise<number> {

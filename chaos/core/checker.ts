@@ -4,7 +4,7 @@
  * and proves nothing.
  */
 
-import type { Op } from './history/op.ts';
+import type { Op, OpOf } from './history/op.ts';
 import { LAB } from './history/events.ts';
 
 export interface Checker {
@@ -85,35 +85,73 @@ export function sometimes(finding: Finding, ...conditions: readonly Condition[])
   return { ...finding, verdict: 'unknown', detail: `too little was tested: ${missing.join('; ')}` };
 }
 
+interface Running {
+  readonly checker: Checker;
+  readonly checking: Checking;
+  /** the only one that it judges; absent: the whole history */
+  readonly chapter?: string;
+}
+
 /** Gives every operation to several checkers, and collects their findings. */
 export class CheckerSet {
-  readonly #checkings: readonly { readonly checker: Checker; readonly checking: Checking }[];
+  readonly #nodes: readonly string[];
+  readonly #running: Running[];
   readonly #shared = new Map<unknown, Pick<Checking, 'add'>>();
-  #isSimulated = false;
+  #run: OpOf<typeof LAB.run> | null = null;
+  #chapter = '';
 
   constructor(checkers: readonly Checker[], nodes: readonly string[]) {
-    const share: Share = (kind) => {
-      if (!this.#shared.has(kind)) this.#shared.set(kind, new kind(nodes));
-      return this.#shared.get(kind) as InstanceType<typeof kind>;
-    };
-    this.#checkings = checkers.map((checker) => ({ checker, checking: checker.begin(nodes, share) }));
+    this.#nodes = nodes;
+    this.#running = checkers.map((checker) => this.#begin(checker));
+  }
+
+  /** Until the chapter ends, these checkers judge too. They get the run's first operation, and those from now on. */
+  beginChapter(chapter: string, checkers: readonly Checker[]): void {
+    this.#chapter = chapter;
+    const isNew = ({ name }: Checker): boolean =>
+      !this.#running.some((one) => one.chapter === undefined && one.checker.name === name);
+    this.#running.push(...checkers.filter(isNew).map((checker) => ({ ...this.#begin(checker), chapter })));
   }
 
   add(op: Op): void {
-    if (LAB.run.is(op)) this.#isSimulated = op.value.backend === 'simulated';
+    if (LAB.run.is(op)) this.#run = op;
+    if (LAB.chapterEnd.is(op)) this.#chapter = '';
     for (const shared of this.#shared.values()) shared.add(op);
-    for (const { checking } of this.#checkings) checking.add(op);
+    for (const { checking, chapter = this.#chapter } of this.#running)
+      if (chapter === this.#chapter) checking.add(op);
   }
 
+  /** One for each checker, also if it has judged several chapters. */
   verdicts(): readonly CheckResult[] {
-    const able = this.#checkings.filter(
-      ({ checker }) => !this.#isSimulated || checker.needsRealNodes !== true,
+    const isSimulated = this.#run?.value.backend === 'simulated';
+    const able = this.#running.filter(({ checker }) => !isSimulated || checker.needsRealNodes !== true);
+    return Array.from(Map.groupBy(able, ({ checker }) => checker.name).values(), (all) =>
+      all.map(resultOf).reduce(together),
     );
-    return able.map(({ checker: { name, claim, promises }, checking }) => ({
-      checker: name,
-      claim,
-      ...(promises !== undefined && { promises }),
-      ...checking.verdict(),
-    }));
   }
+
+  #begin(checker: Checker): Running {
+    const told = <T extends Pick<Checking, 'add'>>(reader: T): T => {
+      if (this.#run !== null) reader.add(this.#run);
+      return reader;
+    };
+    const share: Share = (kind) => {
+      if (!this.#shared.has(kind)) this.#shared.set(kind, told(new kind(this.#nodes)));
+      return this.#shared.get(kind) as InstanceType<typeof kind>;
+    };
+    return { checker, checking: told(checker.begin(this.#nodes, share)) };
+  }
+}
+
+function resultOf({ checker: { name, claim, promises }, checking, chapter }: Running): CheckResult {
+  const finding = checking.verdict();
+  const detail = chapter === undefined ? finding.detail : `${chapter}: ${finding.detail}`;
+  return { checker: name, claim, ...(promises !== undefined && { promises }), ...finding, detail };
+}
+
+/** The worse of two results. Of two equal ones, both details count. */
+function together(one: CheckResult, other: CheckResult): CheckResult {
+  if (one.verdict !== other.verdict) return one.verdict === 'fail' || other.verdict === 'pass' ? one : other;
+  const violations = [...one.violations, ...other.violations].slice(0, VIOLATIONS_SHOWN);
+  return { ...one, detail: `${one.detail}; ${other.detail}`, violations };
 }

@@ -40,6 +40,8 @@ export interface GateEntry {
   readonly nodes?: number | null;
   /** checkers that are known to fail here */
   readonly breaks?: readonly string[];
+  /** Entries that name the same cluster are played on it as chapters of one history. Default: a cluster of its own */
+  readonly cluster?: string;
   /** every change must pass it */
   readonly quick?: boolean;
 }

@@ -12,7 +12,7 @@ import type { Claims } from './history/properties.ts';
 import { LimitExceededError } from './lab.ts';
 import type { Lane, Visibility } from './lane.ts';
 import type { Lab } from './lab.ts';
-import type { ActionStep, Schedule } from './nemesis/schedule.ts';
+import type { ActionStep, Chapter, Schedule } from './nemesis/schedule.ts';
 import { LAB } from './history/events.ts';
 import type { Op } from './history/op.ts';
 
@@ -39,6 +39,10 @@ export interface Workload {
 export interface Clients {
   /** Resolves when the system serves them. They work until `stop`. @throws NotSteadyError */
   start?(): Promise<void>;
+  /** From now on the chapter's claims and settings apply. */
+  beginChapter?(chapter: Chapter): Promise<void> | void;
+  /** After the chapter's last recovery. Called in the reverse order of the workloads. */
+  endChapter?(): Promise<void>;
   /** The first step of each round waits for this. */
   beforeRound?(): Promise<void>;
   /** Called just before a fault is injected. */

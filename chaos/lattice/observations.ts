@@ -1,6 +1,6 @@
 /** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
 import { z } from 'zod';
-import { LongText, nodeEventType, ShortText } from '../plugin.ts';
+import { eventType, LongText, nodeEventType, ShortText } from '../plugin.ts';
 import { Found, key, label, listOf } from './store/calls.ts';
 
 const count = z.int().min(0);
@@ -60,8 +60,10 @@ export const OBSERVED = {
   ),
   /** why it gives no status */
   unreachable: observation('unreachable', LongText),
-  /** the first digits of the node's Merkle root, whenever it has changed */
-  root: observation('root', root),
+  /** for how long the node has at least lacked an acknowledged write of another, in ms, whenever that class changes */
+  behind: observation('behind', count),
+  /** with all clients waiting, every node has reported this root */
+  rootsMet: eventType('lattice', 'roots-met', root),
   /** the operator forces a lung, or returns to automatic (null) */
   force: observation('force', lung.nullable()),
   probe: observation('probe', Probe),

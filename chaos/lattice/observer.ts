@@ -25,10 +25,9 @@ interface ObserverOptions {
   readonly time: Time;
 }
 
-/** enough to tell any two roots of a run apart */
-const ROOT_DIGITS = 16;
-
 export class Observer {
+  /** between two polls of a node */
+  everyMs: number;
   readonly #members: readonly Member[];
   readonly #history: History;
   readonly #options: ObserverOptions;
@@ -40,6 +39,7 @@ export class Observer {
     this.#members = members;
     this.#history = history;
     this.#options = options;
+    this.everyMs = options.everyMs;
   }
 
   start(): void {
@@ -59,9 +59,8 @@ export class Observer {
 
   async #watch({ node, client }: Member): Promise<void> {
     let noted = '';
-    let notedRoot = '';
     while (this.#running) {
-      const next = this.#options.time.wait(this.#options.everyMs);
+      const next = this.#options.time.wait(this.everyMs);
       const said = node.state === 'stopped' ? 'it is stopped' : await this.#ask(node.name, client);
       if (typeof said === 'string') this.#latest.delete(node.name);
       const text =
@@ -82,10 +81,6 @@ export class Observer {
           );
         }
       }
-      const root = typeof said === 'string' ? '' : said.status.merkle_root.slice(0, ROOT_DIGITS);
-      if (root !== notedRoot && typeof said !== 'string')
-        this.#history.add(OBSERVED.root.op(root, node.name), said.at);
-      notedRoot = root;
       await next;
     }
   }

@@ -88,6 +88,7 @@ function gateOf(isDecided: boolean): Gate {
     results: { ...sample, gateId: 'g', nodes: 3, runs: [], allowedSkips: [], notRun: ['s'] },
     attempts,
     target: { ...LATTICE, properties: [...properties, 'x'] },
+    checkers: [],
     directory: '',
   };
 }

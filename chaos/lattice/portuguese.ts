@@ -92,8 +92,12 @@ export const TRANSLATIONS: Translations = {
     'tenta os dois pulmões e a API sem segredo, depois um membro forja registros: tudo é recusado',
   'one more member joins and lies in many ways: nothing is lost, and the others agree and serve':
     'mais um membro entra e mente de vários modos: nada se perde, e os demais concordam e atendem',
-  'drops a fifth of all packets of two nodes: every write still arrives':
-    'descarta um quinto dos pacotes de dois nós: todas as escritas ainda chegam',
+  'drops a fifth of all packets of two nodes, and delays those of a third: every write still arrives':
+    'descarta um quinto dos pacotes de dois nós e atrasa os de um terceiro: todas as escritas ainda chegam',
+  'adds a node and removes it again: the newcomer gets the data, and nothing is lost':
+    'adiciona um nó e o remove: o recém-chegado recebe os dados, e nada se perde',
+  'flips a bit in the store of a node: it serves nothing false, and the others keep the data':
+    'inverte um bit no armazenamento de um nó: ele não serve nada falso, e os outros mantêm os dados',
   'restores a node from an old copy, and wipes two: w=majority holds, and newcomers wait for the data':
     'restaura um nó de uma cópia antiga e apaga dois: w=majority vale, e os novos esperam pelos dados',
   'restarts node by node while clients write: the others serve, and nothing is lost':
@@ -118,17 +122,19 @@ export const TRANSLATIONS: Translations = {
     'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
   'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost':
     'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
-  'payers overspend and repeat ids under a cut, kills, a cloned ledger and a restored node':
-    'pagadores gastam além do saldo e repetem ids sob um corte, quedas, um livro-razão clonado e um nó restaurado',
-  'the same payers under a cut, and a power loss of all nodes':
-    'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
+  'payers overspend and repeat ids under a cut, a power loss, a cloned ledger and a restored node':
+    'pagadores gastam além do saldo e repetem ids sob um corte, falta de energia, um livro-razão clonado e um nó restaurado',
   "injects random faults for --duration, under the ledger's payers":
     'injeta falhas aleatórias por --duration, com os pagadores do livro-razão',
 
   // the timeline
-  'Merkle root': 'raiz de Merkle',
-  'Nodes whose roots have the same colour have the same state.':
-    'Nós cujas raízes têm a mesma cor têm o mesmo estado.',
+  behind: 'atraso',
+  'up to date': 'em dia',
+  'over 0.25 s behind': 'mais de 0,25 s de atraso',
+  'over 1 s behind': 'mais de 1 s de atraso',
+  'equal roots': 'raízes iguais',
+  'A node is behind while it lacks a write that another node has acknowledged.':
+    'Um nó está atrasado enquanto lhe falta uma escrita que outro nó confirmou.',
   'does not answer': 'não responde',
   'P2P cut': 'P2P cortado',
   'HTTP cut': 'HTTP cortado',

@@ -6,6 +6,7 @@ import { isLinkedWithAll } from './cluster/linked.ts';
 import { LAB, LimitExceededError, poll } from '../plugin.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';
+import { OBSERVED } from './observations.ts';
 import type { Member } from './member.ts';
 import type { Context } from './context.ts';
 
@@ -24,7 +25,7 @@ const LOOK_EVERY_MS = 5;
  */
 export async function readLast(context: Context): Promise<void> {
   context.progress('last reads');
-  await untilEqual(context, SETTLE_LIMIT_MS).catch((error: unknown) => {
+  await untilConverged(context, SETTLE_LIMIT_MS).catch((error: unknown) => {
     if (!(error instanceof LimitExceededError)) throw error;
   });
   for (const member of context.members) if (member.node.state === 'running') await readFinal(context, member);
@@ -94,6 +95,12 @@ export async function untilSeen(context: Context, fresh: readonly Fact[]): Promi
   throw new LimitExceededError('the new writes on every node', EQUAL_LIMIT_MS, seen(context));
 }
 
+/** Under steady writes the roots are never equal for long, so the clients wait meanwhile. */
+export async function compareRoots(context: Context): Promise<void> {
+  const root = await context.recorder.pausedFor(untilEqual(context, EQUAL_LIMIT_MS));
+  context.history.add(OBSERVED.rootsMet.op(root));
+}
+
 /** After the clients have stopped: waits until all writes have arrived everywhere, and reads every node. */
 export async function readFinals(context: Context): Promise<void> {
   const { facts, members, time, signal } = context;
@@ -103,7 +110,7 @@ export async function readFinals(context: Context): Promise<void> {
     members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1)),
   );
   await untilExpired(context);
-  await untilEqual(context, EQUAL_LIMIT_MS);
+  await untilConverged(context, EQUAL_LIMIT_MS);
   const patience = { everyMs: 250, budgetMs: EQUAL_LIMIT_MS, time, signal };
   for (const member of members)
     if ((await poll(async () => (await readFinal(context, member)) || null, patience)) === null)
@@ -114,15 +121,20 @@ export async function readFinals(context: Context): Promise<void> {
       );
 }
 
-/** Only statuses read from now on count, so that equal roots contain the last writes. */
-async function untilEqual(context: Context, limitMs: number): Promise<void> {
+async function untilConverged(context: Context, limitMs: number): Promise<void> {
+  await untilEqual(context, limitMs);
+  context.history.add(LAB.mark.op('converged'));
+}
+
+/** Only statuses read from now on count, so that equal roots contain the last writes. @returns the root */
+async function untilEqual(context: Context, limitMs: number): Promise<string> {
   const from = context.history.now();
   await until(context, 'equal roots', limitMs, () => {
     const latest = context.members.map(({ node }) => context.observer.latest(node.name));
     const roots = new Set(latest.map((observation) => observation?.status.merkle_root));
     return roots.size === 1 && latest.every((observation) => observation !== null && observation.at >= from);
   });
-  context.history.add(LAB.mark.op('converged'));
+  return context.observer.latest(context.members[0]?.node.name ?? '')?.status.merkle_root ?? '';
 }
 
 function seen({ members, observer }: Context): string {

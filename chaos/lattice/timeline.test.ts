@@ -39,11 +39,11 @@ describe('a timeline', () => {
 
   it('keeps what a lane says now, however often it has changed, and has no empty strips', () => {
     const drawn = new TimelineBuilder(NODES, LATTICE.workloads);
-    for (let at = 0; at < 50_000; at += 1) drawn.add({ ...OBSERVED.root.op(at.toString(16), 'a'), time: at });
+    for (let at = 0; at < 50_000; at += 1) drawn.add({ ...OBSERVED.behind.op(at, 'a'), time: at });
     const [strip, ...others] = drawn.build().strips;
     expect(others).toEqual([]);
     expect(strip?.changes.length).toBeLessThanOrEqual(20_001);
-    expect(strip?.changes.at(-1)?.state).toBe((49_999).toString(16));
+    expect(strip?.changes.at(-1)?.state).toBe('49999');
     expect(strip?.changes[0]?.at).toBe(0);
   });
 });

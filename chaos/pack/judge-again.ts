@@ -13,11 +13,11 @@ import type { Results } from '../core/run/results.ts';
 import { judging } from '../workloads/custom/index.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
 import { FILES, readEvidence, readResults, RunUnreadableError } from '../core/run/run-directory.ts';
-import { checkersOf, Judgement as HistoryJudgement } from '../core/run/judgement.ts';
+import { Judgement as HistoryJudgement } from '../core/run/judgement.ts';
 import type { TargetSchema } from '../core/scenario/target-schema.ts';
 import type { Target } from '../core/target.ts';
 import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
-import { differencesOfSteps, isSame } from './shipped.ts';
+import { differencesOfSteps, isSame, shippedAs } from './shipped.ts';
 import { readAbort } from '../core/run/abort.ts';
 import { HistoryUnreadableError } from '../core/history/op.ts';
 import type { OpOf } from '../core/history/op.ts';
@@ -40,7 +40,7 @@ export interface Targets {
 }
 
 /** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes. */
-const WATCHING: ReadonlySet<string> = new Set(['run', 'status', 'unreachable', 'root']);
+const WATCHING: ReadonlySet<string> = new Set(['run', 'status', 'unreachable']);
 
 /** Throws RunUnreadableError. */
 export async function judgeAgain(
@@ -51,7 +51,7 @@ export async function judgeAgain(
   const { proofs } = readEvidence(directory);
   const { interrupted, cleanUp } = results;
   const file = path.join(directory, FILES.history);
-  const shipped = isOfTarget(results) ? undefined : builtIn.scenarios?.get(results.scenario);
+  const shipped = shippedAs(results, builtIn);
   const again = await readAgain(file, results, isOfTarget(results) ? named : builtIn).catch(
     (error: unknown) => {
       if (error instanceof HistoryUnreadableError)
@@ -78,7 +78,7 @@ export async function judgeAgain(
       ...differencesOfName(results),
       ...(shipped === undefined
         ? []
-        : differencesOfSteps(directory, { ...results, verdict }, again.faultLines, {
+        : differencesOfSteps(directory, { ...results, verdict }, again, {
             target: builtIn,
             scenario: shipped,
           })),
@@ -112,7 +112,9 @@ interface Again {
   readonly calls: Results['calls'];
   readonly faults: number;
   readonly mayBeUnsupported: boolean;
+  readonly chapters: Results['chapters'];
   readonly faultLines: readonly OpOf<typeof FAULT>[];
+  readonly chapterLines: readonly OpOf<typeof LAB.chapter>[];
 }
 
 /** One pass over the history. */
@@ -121,18 +123,21 @@ async function readAgain(file: string, results: Results, target: TargetSchema): 
   let judgement: HistoryJudgement | null = null;
   const judgementOf = (): HistoryJudgement =>
     (judgement ??= new HistoryJudgement(
-      checkersOf(judging(target, propertiesOf(begun[0]).claims), propertiesOf(begun[0])),
+      judging(target, propertiesOf(begun[0]).claims),
+      propertiesOf(begun[0]),
       results.nodes,
     ));
   let mayBeUnsupported = true;
   const faultLines: OpOf<typeof FAULT>[] = [];
+  const chapterLines: OpOf<typeof LAB.chapter>[] = [];
   for await (const op of readHistory(file)) {
     mayBeUnsupported &&= WATCHING.has(op.f);
     if (LAB.run.is(op)) begun.push(op.value);
     if (FAULT.is(op)) faultLines.push(op);
+    if (LAB.chapter.is(op)) chapterLines.push(op);
     judgementOf().add(op);
   }
-  const { tally, measurements } = judgementOf();
+  const { tally, measurements, chapters } = judgementOf();
   const checks = judgementOf().checks(!hasEndedEarly(results));
   return {
     begun,
@@ -141,7 +146,9 @@ async function readAgain(file: string, results: Results, target: TargetSchema): 
     calls: tally.counts,
     faults: tally.faults,
     mayBeUnsupported,
+    chapters,
     faultLines,
+    chapterLines,
   };
 }
 
@@ -169,6 +176,7 @@ function differencesOfHistory(again: Again, results: Results): readonly string[]
   return [
     ...differencesOfRun(again.begun, results),
     ...(isDeepStrictEqual(again.calls, results.calls) ? [] : ['the counts of calls differ from the history']),
+    ...(isSame(again.chapters ?? [], results.chapters ?? []) ? [] : ['its chapters differ from the history']),
     ...(isSame(again.measurements, results.measurements)
       ? []
       : ['the measured times differ from the history']),

@@ -1,19 +1,39 @@
 /** A run that passed under the name of a shipped scenario must have played that scenario's steps. */
 import { isDeepStrictEqual } from 'node:util';
+import { isOfTarget, scenariosIn } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { readRunPlan } from '../core/run/run-directory.ts';
 import type { OpOf } from '../core/history/op.ts';
-import { FAULT } from '../core/history/events.ts';
+import type { FAULT, LAB } from '../core/history/events.ts';
+import { inChapters } from '../core/scenario/chapters.ts';
+import type { Scenario } from '../core/scenario/scenario.ts';
+import type { Target } from '../core/target.ts';
 
 /** The times of a history are rounded. */
 const ROUNDING_MS = 1;
+
+/** What the lab ships under the names that this run has. */
+export function shippedAs(results: Results, { scenarios, gate }: Target): Scenario | undefined {
+  const played = scenariosIn(results).map(({ name }) => scenarios?.get(name));
+  if (isOfTarget(results)) return undefined;
+  if (results.chapters !== undefined)
+    return played.every((one) => one !== undefined) ? inChapters(results.scenario, played) : undefined;
+  // The cluster may have failed before its first chapter.
+  const ofCluster = gate.flatMap(({ cluster, scenario }) => (cluster === results.scenario ? scenario : []));
+  return ofCluster.length > 0 ? inChapters(results.scenario, ofCluster) : played[0];
+}
+
+interface Lines {
+  readonly faultLines: readonly OpOf<typeof FAULT>[];
+  readonly chapterLines: readonly OpOf<typeof LAB.chapter>[];
+}
 
 /** A failed run may have fewer steps, because it was shrunk. @returns in English, what differs */
 export function differencesOfSteps(
   directory: string,
   results: Results,
-  faults: readonly OpOf<typeof FAULT>[],
+  { faultLines: faults, chapterLines }: Lines,
   { target, scenario }: Pick<RunOptions, 'target' | 'scenario'>,
 ): readonly string[] {
   const { scenario: name, verdict, seed, rounds, nodes } = results;
@@ -21,7 +41,14 @@ export function differencesOfSteps(
   if (scenario.isRandom === true || scenario.withVariables !== undefined || verdict !== 'pass') return [];
   const layout = target.layout(nodes.length);
   const wanted = scenario.schedule({ layout, seed, rounds, durationMs: null, supports: () => null });
-  const planned = wanted.steps.filter((step) => step.do === 'fault');
+  const skipped = chapterLines.flatMap(({ value }) => (value.skipped === undefined ? [] : value.name));
+  const planned = wanted.steps.flatMap((step) =>
+    step.do === 'fault' && !skipped.includes(step.chapter ?? '') ? step : [],
+  );
+  const hasClaims = isSame(
+    chapterLines.map(({ value }) => value.claims),
+    (wanted.chapters ?? []).map(({ claims }) => claims),
+  );
   const wasPlayed = planned.every(({ id, spec, holdMs }) => {
     const [begun, lifting] = ['begun', 'lifting'].map((phase) =>
       faults.find((op) => op.value.id === id && op.value.phase === phase),
@@ -35,6 +62,7 @@ export function differencesOfSteps(
     ...(rounds > 0 && isSame(readRunPlan(directory).schedule, wanted)
       ? []
       : [`its schedule is not that of the lab's ${name}`]),
+    ...(hasClaims ? [] : [`its chapters have other checks than the lab's`]),
     ...(wasPlayed ? [] : [`its history lacks faults of the lab's ${name}`]),
   ];
 }

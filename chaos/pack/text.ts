@@ -4,6 +4,7 @@ import type { Results } from '../core/run/results.ts';
 import { oneLine, table } from '../report/text.ts';
 import type { Target } from '../core/target.ts';
 import { hasEndedEarly } from './judge-again.ts';
+import { shippedAs } from './shipped.ts';
 import type { Verified } from './verify.ts';
 
 /** @param isTrusted the reader has named the signer's fingerprint */
@@ -63,7 +64,7 @@ function linesOfEarly(runs: Verified['runs']): readonly string[] {
   ];
 }
 
-function remarkOn(results: Results, breaks: readonly string[], { scenarios }: Target): string {
-  if (!isOfTarget(results)) return scenarios?.has(results.scenario) ? '' : "the packer's own scenario";
+function remarkOn(results: Results, breaks: readonly string[], builtIn: Target): string {
+  if (!isOfTarget(results)) return shippedAs(results, builtIn) ? '' : "the packer's own scenario";
   return `the packer's own claims${breaks.length === 0 ? '' : `; known to break ${breaks.join(', ')}`}`;
 }

@@ -123,7 +123,7 @@ describe('a pack that is judged again', () => {
           verdict: 'unsupported',
         }),
       });
-    const watched = JSON.stringify({ ...OBSERVED.root.op('00', 'a'), time: 1 });
+    const watched = JSON.stringify({ ...OBSERVED.unreachable.op('it is stopped', 'a'), time: 1 });
     await expect(verify(relabelled([watched, '']), null)).resolves.toBeDefined();
     const died = JSON.stringify({ ...LAB.died.op({ exitCode: 1, said: '' }, 'a'), time: 1 });
     for (const pack of [relabelled(played, results.calls), relabelled([died, ''])])

@@ -6,7 +6,7 @@ import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { makeScratchDirectory, removeLabDirectory } from '../backends/processes/run-file.ts';
-import { toldByGate } from '../core/run/results.ts';
+import { scenariosIn, toldByGate } from '../core/run/results.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import type { Verdict } from '../core/verdict.ts';
 import type { GateResults, Known, Results } from '../core/run/results.ts';
@@ -14,6 +14,7 @@ import { FILES, readGate } from '../core/run/run-directory.ts';
 import { comparedWith, verdictOfGate } from '../core/run/verdict.ts';
 import { judgeAgain } from './judge-again.ts';
 import type { Judgement, Targets } from './judge-again.ts';
+import { shippedAs } from './shipped.ts';
 import type { Manifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './open.ts';
 import type { Opened } from './open.ts';
@@ -123,8 +124,9 @@ async function judgeGate(
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
   // A target may list one experiment several times, and only its own file says which ones make up its gate.
   if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false };
-  const played = gate.runs.flatMap(({ scenario, isRepeated }) => (isRepeated ? [] : scenario));
-  checkOnce(played);
+  const counted = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
+  checkOnce(counted.map(({ scenario }) => scenario));
+  const played = counted.flatMap(scenariosIn).map(({ name }) => name);
   const all = targets.builtIn.gate.map(({ scenario }) => scenario.name);
   const lacking = all.filter((name) => !played.includes(name));
   return { runs: judgements, missing: lacking, isWholeGate: lacking.length === 0 };
@@ -145,9 +147,7 @@ function belongsTo(
   if (results.backend !== gate.backend || results.target !== gate.target) return false;
   // A user's scenario chooses its own checkers, so it cannot be part of our gate.
   if (gate.target === undefined)
-    return (
-      known === undefined && results.seed === gate.seed && builtIn.scenarios?.has(results.scenario) === true
-    );
+    return known === undefined && results.seed === gate.seed && shippedAs(results, builtIn) !== undefined;
   return known === undefined || comparedWith(known.breaks, results).verdict === known.verdict;
 }
 

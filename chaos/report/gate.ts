@@ -6,6 +6,7 @@ import { quantile } from '../core/util/quantile.ts';
 import { isRecovery, seriesOf } from '../core/history/measures.ts';
 
 import type { Verdict } from '../core/verdict.ts';
+import { failedChapters, scenariosIn } from '../core/run/results.ts';
 import type { Attempt, Gate, Results, Run } from '../core/run/results.ts';
 
 type Tone = 'good' | 'bad' | 'unsure';
@@ -17,6 +18,8 @@ export interface Cell {
   readonly means?: string;
   /** the run that it is about */
   readonly run?: Run;
+  /** the chapter of that run */
+  readonly chapter?: string;
 }
 
 export interface Table {
@@ -31,6 +34,7 @@ const SIGNS = {
   fail: { text: '✕', tone: 'bad' },
   unknown: { text: '?', tone: 'unsure' },
   known: { text: '!', tone: 'unsure' },
+  partial: { text: '◐', tone: 'unsure' },
   pass: { text: '✓', tone: 'good' },
   none: { text: '·' },
 } as const satisfies Record<string, Cell>;
@@ -63,7 +67,7 @@ export function tablesOf(gate: Gate): readonly Table[] {
 /** What the verdict alone would hide: skipped scenarios, and repeated ones. */
 export function remarksOf({ results, attempts }: Gate): readonly string[] {
   const named = (those: readonly Attempt[]): readonly string[] => those.map((one) => one.results.scenario);
-  const skipped = named(attempts.filter(({ verdict }) => verdict === 'unsupported'));
+  const skipped = skipsOf(attempts).map(({ name }) => name);
   const refused = skipped.filter((name) => !results.allowedSkips.includes(name));
   const repeated = named(attempts.filter(({ isRepeated }) => isRepeated));
   return [
@@ -81,8 +85,8 @@ export function verdictLineOf(gate: Gate): string {
 }
 
 export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts }: Gate): string {
-  const counted = attempts.filter(({ isRepeated }) => !isRepeated);
-  const passed = counted.filter(({ verdict }) => verdict === 'pass').length;
+  const counted = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay).flatMap(verdictsIn);
+  const passed = counted.filter((verdict) => verdict === 'pass').length;
   const seconds = Math.round(tookMs / 1000);
   const cluster = `${nodes} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
   return `${passed} of ${counted.length} scenarios passed on ${cluster}, seed ${seed}, in ${seconds} s`;
@@ -94,50 +98,98 @@ function matrixOf(gate: Gate): Table {
     target: { properties, promises = {} },
   } = gate;
   const shown = properties.filter(
-    (id) => id in promises || attempts.some((one) => signOf(one, id) !== 'none'),
+    (id) => id in promises || attempts.some((one) => signOf([one], id, gate) !== 'none'),
   );
   const head = shown.map((id) => ({ text: id, means: meaningOf(id, gate) }));
+  const counted = attempts.filter(({ isRepeated }) => !isRepeated);
+  const signsOf = (those: readonly Attempt[]): readonly Cell[] =>
+    shown.map((id) => SIGNS[signOf(those, id, gate)]);
+  const row = (name: Cell, verdict: Verdict | null, signs: readonly Cell[], ms: number): readonly Cell[] => [
+    name,
+    verdict === null ? { text: '' } : { text: VERDICTS[verdict], tone: toneOf(verdict) },
+    ...shown.map((_, i) => signs[i] ?? { text: '' }),
+    { text: `${Math.round(ms / 1000)} s` },
+  ];
+  const hasTotal = counted.length > 1 && Object.keys(promises).length > 0;
   return {
     title: 'What each scenario has shown',
-    note: '✓ held, ✕ broken, ? undecided, ! broken as known, · not tested',
+    note: '✓ held, ◐ held but checked only in part, ✕ broken, ? undecided, ! broken as known, · not tested',
     head: [...cells('scenario', 'verdict'), ...head, { text: 'took' }],
-    rows: attempts.map((one) => [
-      nameOf(one),
-      { text: VERDICTS[one.verdict], tone: toneOf(one.verdict) },
-      ...shown.map((id) => SIGNS[signOf(one, id)]),
-      { text: `${Math.round(one.results.tookMs / 1000)} s` },
-    ]),
+    rows: [
+      ...attempts.flatMap((one) => [
+        row(nameOf(one), one.verdict, signsOf([one]), one.results.tookMs),
+        ...(one.results.chapters ?? []).map(({ name, from, to }, i) =>
+          row({ text: `– ${name}`, run: one, chapter: name }, verdictsIn(one)[i] ?? null, [], to - from),
+        ),
+      ]),
+      ...(hasTotal
+        ? [row({ text: 'all' }, gate.results.verdict, signsOf(counted), gate.results.tookMs)]
+        : []),
+    ],
   };
 }
 
-/** A check that held says nothing if the faults of its run are not proven. */
-function signOf({ results, breaks }: Attempt, id: string): Sign {
-  const checks = results.checks.filter((check) => isAbout(check, id));
-  const signs = checks.map(({ checker, verdict }): Sign => {
-    if (verdict === 'fail') return breaks.includes(checker) ? 'known' : 'fail';
-    return results.unproven === null ? verdict : 'unknown';
+/** Of each scenario in the run. null: the run has not passed, but nothing points to this chapter. */
+function verdictsIn({ results, verdict }: Attempt): readonly (Verdict | null)[] {
+  if (results.chapters === undefined) return [verdict];
+  const failed = failedChapters(results);
+  return scenariosIn(results).map(({ name, isSkipped }) => {
+    if (isSkipped) return 'unsupported';
+    return failed.includes(name) ? 'fail' : verdict === 'pass' ? verdict : null;
   });
+}
+
+function skipsOf(attempts: readonly Attempt[]): readonly { readonly name: string; readonly why: string }[] {
+  return attempts.flatMap(({ results, reasons, isRepeated }) => {
+    if (isRepeated) return [];
+    if (results.verdict === 'unsupported') return [{ name: results.scenario, why: reasons[0] ?? '' }];
+    return (results.chapters ?? []).flatMap(({ name, skipped: why }) =>
+      why === undefined ? [] : { name, why },
+    );
+  });
+}
+
+/** A check that held says nothing if the faults of its run are not proven. */
+function signOf(attempts: readonly Attempt[], id: string, gate: Gate): Sign {
+  const signs = attempts.flatMap(({ results, breaks }) =>
+    results.checks
+      .filter((check) => isAbout(check, id))
+      .map(({ checker, verdict }): Sign => {
+        if (verdict === 'fail') return breaks.includes(checker) ? 'known' : 'fail';
+        return results.unproven === null ? verdict : 'unknown';
+      }),
+  );
+  if (signs.length > 0 && uncheckedOf(attempts, id, gate).length > 0) signs.push('partial');
   return (Object.keys(SIGNS) as Sign[]).find((sign) => signs.includes(sign)) ?? 'none';
 }
 
+/** The parts of a promise that these runs have not checked: claims of the gate's other checkers, and its known gap. */
+function uncheckedOf(
+  attempts: readonly Attempt[],
+  id: string,
+  { checkers, target }: Gate,
+): readonly string[] {
+  const checks = attempts.flatMap(({ results }) => results.checks).filter((check) => isAbout(check, id));
+  const missing = checkers.filter(
+    ({ name, promises }) => promises?.includes(id) && !checks.some(({ checker }) => checker === name),
+  );
+  return [...new Set(missing.map(({ claim }) => claim)), ...[target.promises?.[id]?.gap ?? []].flat()];
+}
+
 function gapsOf(gate: Gate, counted: readonly Attempt[]): Table {
-  const {
-    results,
-    target: { properties, promises = {} },
-  } = gate;
+  const { results, target } = gate;
   const isDecided = (id: string): boolean =>
-    counted.some((one) => !['none', 'unknown'].includes(signOf(one, id)));
-  const undecided = properties.filter((id) => !isDecided(id));
-  const skipped = counted.filter(({ verdict }) => verdict === 'unsupported');
+    counted.some((one) => !['none', 'unknown'].includes(signOf([one], id, gate)));
   return {
     title: 'Not covered',
     head: cells('what', 'why'),
     rows: [
-      ...undecided.map((id) => cells(id, `${meaningOf(id, gate)}: no scenario has decided this`)),
-      ...Object.entries(promises).flatMap(([id, { gap }]) =>
-        gap !== undefined && isDecided(id) ? [cells(id, gap)] : [],
+      ...target.properties.flatMap((id) =>
+        isDecided(id)
+          ? uncheckedOf(counted, id, gate).map((part) => cells(id, part))
+          : [cells(id, `${meaningOf(id, gate)}: no scenario has decided this`)],
       ),
-      ...skipped.map((one) => [nameOf(one), { text: one.reasons[0] ?? '' }]),
+      ...skipsOf(counted).map(({ name, why }) => cells(name, why)),
       ...(results.notRun.length > 0 ? [cells('not run', results.notRun.join(', '))] : []),
     ],
   };

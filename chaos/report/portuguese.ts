@@ -43,8 +43,10 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'repeated once: {names}': 'repetido uma vez: {names}',
   '{name}, first attempt': '{name}, primeira tentativa',
   'What each scenario has shown': 'O que cada cenário mostrou',
-  '✓ held, ✕ broken, ? undecided, ! broken as known, · not tested':
-    '✓ confirmada, ✕ violada, ? indefinida, ! violada como previsto, · não testada',
+  '✓ held, ◐ held but checked only in part, ✕ broken, ? undecided, ! broken as known, · not tested':
+    '✓ confirmada, ◐ confirmada mas verificada só em parte, ✕ violada, ? indefinida, ! violada como previsto, · não testada',
+  all: 'todos',
+  'one cluster, in the chapters {names}': 'um cluster, nos capítulos {names}',
   'Not covered': 'Sem cobertura',
   '{what}: no scenario has decided this': '{what}: nenhum cenário decidiu isto',
   'not checked': 'não verificada',

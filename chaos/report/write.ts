@@ -28,12 +28,17 @@ export async function runAndReport(options: RunOptions): Promise<Run> {
   return ended;
 }
 
-/** As `runGate`. Shows its progress and its tables, and writes the reports into its directory. */
-export async function runGateAndReport(options: GateOptions, runOne = runAndReport): Promise<Gate> {
+/** As `runGate`. Shows its progress, and writes the reports into its directory. @param isShown its tables too */
+export async function runGateAndReport(
+  options: GateOptions,
+  runOne = runAndReport,
+  isShown = (_: Gate): boolean => true,
+): Promise<Gate> {
   const progress = new Progress(process.stdout, process.env);
   const gate = await runGate(options, { run: runOne, progress }).finally(() => progress.release());
   writeFileSync(path.join(gate.directory, FILES.junit), renderGateJunit(gate));
   writeFileSync(path.join(gate.directory, FILES.report), renderGateReport(gate));
+  if (!isShown(gate)) return gate;
   process.stdout.write(renderGate(gate));
   const summary = process.env['GITHUB_STEP_SUMMARY'] ?? '';
   if (summary !== '') appendFileSync(summary, renderSummary(gate));

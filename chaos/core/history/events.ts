@@ -1,6 +1,7 @@
 /** The events that the lab itself records in the history of every run. */
 import { z } from 'zod';
 import { Effect, FaultSpec } from '../fault-spec.ts';
+import { Chapter } from '../nemesis/schedule.ts';
 import { eventType, LongText, nodeEventType, ShortText, Timestamp } from './op.ts';
 import { Claims, Exceptions } from './properties.ts';
 
@@ -44,6 +45,9 @@ export const LAB = {
       exceptions: Exceptions.optional(),
     }),
   ),
+  /** A chapter begins, or is skipped. */
+  chapter: eventType('lab', 'chapter', Chapter.omit({ settings: true })),
+  chapterEnd: eventType('lab', 'chapter-end', z.null()),
   /**
    * steady: the cluster is healthy and the workloads run · healed: the last fault is lifted · recovered: it serves as
    * before · converged: the clients have stopped, and all nodes have one state

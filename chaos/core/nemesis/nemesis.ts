@@ -116,10 +116,16 @@ export class Nemesis {
 
   /** @throws ScenarioUnsupportedError */
   require(steps: readonly Step[]): void {
-    for (const step of steps) {
-      const reason = step.do === 'fault' ? this.lab.faults.supports(step.spec) : this.#actionOf(step).whyNot;
-      if (reason !== null) throw new ScenarioUnsupportedError(reason);
-    }
+    const reason = this.whyNot(steps);
+    if (reason !== null) throw new ScenarioUnsupportedError(reason);
+  }
+
+  /** Why this cluster cannot play the steps; null: it can. */
+  whyNot(steps: readonly Step[]): string | null {
+    const reasons = steps.map((step) =>
+      step.do === 'fault' ? this.lab.faults.supports(step.spec) : this.#actionOf(step).whyNot,
+    );
+    return reasons.find((reason) => reason !== null) ?? null;
   }
 
   /**

@@ -1,8 +1,10 @@
 /** Plays the steps of a schedule with the nemesis: each at its time, round after round. */
-import type { Hold } from '../workload.ts';
+import { LAB } from '../history/events.ts';
+import { ScenarioUnsupportedError } from '../lab.ts';
+import type { Clients, Hold } from '../workload.ts';
 import type { Nemesis, Plan } from './nemesis.ts';
 import { endOf, roundsOf } from './schedule.ts';
-import type { Step } from './schedule.ts';
+import type { Schedule, Step } from './schedule.ts';
 
 const LOOK_MS = 250;
 /** The effects of a fault last this much longer. Within this time of another fault, nothing is probed or measured. */
@@ -16,6 +18,35 @@ export async function play(nemesis: Nemesis, steps: readonly Step[]): Promise<vo
     await playRound(nemesis, round);
   }
   await nemesis.recover();
+}
+
+/** Plays each chapter that the cluster supports. @throws as `play`; ScenarioUnsupportedError if it supports none */
+export async function playChapters(
+  nemesis: Nemesis,
+  clients: readonly Clients[],
+  { chapters = [], steps }: Schedule,
+): Promise<void> {
+  const { history, progress } = nemesis.lab;
+  const planned = chapters.flatMap((chapter) => {
+    const own = steps.filter((step) => step.chapter === chapter.name);
+    const skipped = chapter.skipped ?? nemesis.whyNot(own) ?? undefined;
+    // Shrinking may have left a chapter without steps.
+    return own.length === 0 && skipped === undefined ? [] : { chapter: { ...chapter, skipped }, own };
+  });
+  const [why] = planned.map(({ chapter }) => chapter.skipped);
+  if (why !== undefined && planned.every(({ chapter }) => chapter.skipped !== undefined))
+    throw new ScenarioUnsupportedError(why);
+  for (const [i, { chapter, own }] of planned.entries()) {
+    const { settings: _, ...told } = chapter;
+    history.add(LAB.chapter.op(told));
+    progress(`chapter ${i + 1}/${planned.length} ${told.name}${told.skipped ? ' is skipped' : ''}`);
+    if (told.skipped === undefined) {
+      for (const one of clients) await one.beginChapter?.(chapter);
+      await play(nemesis, own);
+      for (const one of clients.toReversed()) await one.endChapter?.();
+    }
+    history.add(LAB.chapterEnd.op(null));
+  }
 }
 
 async function playRound(nemesis: Nemesis, steps: readonly Step[]): Promise<void> {

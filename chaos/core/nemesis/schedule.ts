@@ -19,6 +19,8 @@ const when = {
   id: z.int().min(0),
   /** Each round ends with a recovery, and `at` counts from the steady state before it. Absent: the first. */
   round: z.int().min(1).optional(),
+  /** the name of the chapter that it belongs to */
+  chapter: Name.optional(),
   at: ms,
   holdMs: ms,
   /** The step is planned as if this node were the leader. At run time, it changes places with the real one. */
@@ -33,6 +35,17 @@ export type Step = z.infer<typeof Step>;
 export type FaultStep = Extract<Step, { readonly do: 'fault' }>;
 export type ActionStep = Extract<Step, { readonly do: 'action' }>;
 
+/** A scenario that is played as a part of a longer history. */
+export const Chapter = z.strictObject({
+  name: Name,
+  says: z.string().max(1_000),
+  claims: Claims,
+  settings: fields,
+  /** why this cluster cannot play it */
+  skipped: z.string().max(2_000).optional(),
+});
+export type Chapter = z.infer<typeof Chapter>;
+
 export const Schedule = z
   .strictObject({
     version: z.literal(1),
@@ -42,6 +55,8 @@ export const Schedule = z
     settings: fields,
     claims: Claims,
     exceptions: Exceptions,
+    /** in their order; each step then names one */
+    chapters: z.array(Chapter).max(1_000).readonly().optional(),
     /** by round and time */
     steps: z.array(Step).max(STEPS_MAX).readonly(),
   })

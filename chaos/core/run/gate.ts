@@ -1,12 +1,15 @@
 /**
- * The gate of a target runs every scenario that must pass, one after the other, each on a new cluster. An inconclusive
- * run is repeated once, and both attempts are reported. A run that has failed is never repeated.
+ * The gate of a target runs every scenario that must pass, each on a new cluster or as a chapter of a shared one. An
+ * inconclusive run is repeated once, and both attempts are reported. A failure stands, but its first chapter is played
+ * again on a new cluster: that shows whether it needs the chapters before it.
  */
 import path from 'node:path';
+import { inChapters } from '../scenario/chapters.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
-import { GATE_VERSION, toldByGate } from './results.ts';
+import { checkersOf } from './judgement.ts';
+import { failedChapters, GATE_VERSION, scenariosIn, toldByGate } from './results.ts';
 import type { Attempt, Gate, GateResults, Results, Run } from './results.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import { hasLostEngine } from './run.ts';
@@ -24,6 +27,8 @@ export interface GateOptions
 export interface GateChoices {
   /** When `CI` is set, only these scenarios may be unsupported. */
   readonly allowSkip?: readonly string[] | undefined;
+  /** only the `index`th of `count` parts of the gate, from 1 */
+  readonly shard?: { readonly index: number; readonly count: number } | undefined;
   /** stop at the first scenario that keeps the gate from passing */
   readonly failFast?: boolean | undefined;
 }
@@ -44,7 +49,7 @@ interface GateModules {
 
 /** Writes results.json, also if the container engine goes away. @throws what its first run throws */
 export async function runGate(options: GateOptions, { run, progress }: GateModules): Promise<Gate> {
-  const { target, backend, quick, allowSkip = [], signal } = options;
+  const { target, backend, allowSkip = [], signal } = options;
   const [startedAt, clock] = [new Date().toISOString(), performance.now()];
   const gateId = `${target.name ?? 'gate'}-${newRunId()}`;
   const directory = makeRunDirectory(options.resultsIn, gateId);
@@ -58,27 +63,37 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
     progress.ended({ ...ended.results, ...counted });
     return { ...ended, ...counted, breaks, isRepeated: false };
   };
-  const entries = target.gate.filter((entry) => entry.quick === true || quick !== true);
-  const done: GateEntry[] = [];
+  const entries = runsOf(options);
+  const done = new Set<string>();
   let isCutOff = false;
-  for (const entry of entries) {
+  for (const [i, entry] of entries.entries()) {
     if (signal.aborted) break;
     const { name } = entry.scenario;
-    progress.step(`${done.length + 1}/${entries.length} ${name}`);
+    progress.step(`${i + 1}/${entries.length} ${name}`);
     try {
       let last = await attempt(entry);
-      done.push(entry);
       if (last.verdict === 'inconclusive' && !signal.aborted) {
         attempts.push({ ...last, isRepeated: true });
         progress.step(`${name} was inconclusive: second and last attempt`);
         last = await attempt(entry);
       }
       attempts.push(last);
-      // Nobody reads the output of a green CI job.
-      const mayBeSkipped = (process.env['CI'] ?? '') === '' || allowSkip.includes(name);
+      const scenarios = scenariosIn(last.results);
+      for (const one of [name, ...scenarios.map((chapter) => chapter.name)]) done.add(one);
       if ((isCutOff = hasLostEngine(last.results))) break;
-      if (last.verdict === 'unsupported' && mayBeSkipped) allowedSkips.push(last.results.scenario);
-      else if (last.verdict !== 'pass' && options.failFast === true) break;
+      // Nobody reads the output of a green CI job.
+      const maySkip = (one: string): boolean => (process.env['CI'] ?? '') === '' || allowSkip.includes(one);
+      const skipped = scenarios.flatMap((one) => (one.isSkipped ? one.name : []));
+      const isAllowed = skipped.every(maySkip) || maySkip(name);
+      allowedSkips.push(...skipped.filter((one) => maySkip(one) || maySkip(name)));
+      const [failed] = scenarios.length > 1 ? failedChapters(last.results) : [];
+      const alone = target.gate.filter(({ scenario }) => scenario.name === failed);
+      if (alone.length > 0 && !signal.aborted && options.failFast !== true) {
+        progress.step(`${failed} has failed: playing it alone on a new cluster`);
+        attempts.push({ ...(await attempt(together(`${failed}-alone`, alone))), isReplay: true });
+      }
+      const isPassed = isAllowed && ['pass', 'unsupported'].includes(last.verdict);
+      if (!isPassed && options.failFast === true) break;
     } catch (error) {
       isCutOff =
         attempts.length > 0 && hasLostEngine({ backend, environment: await target.environment(backend) });
@@ -105,11 +120,32 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
     ...(isCutOff && { error: 'the container engine went away, so the gate stopped' }),
     runs,
     allowedSkips,
-    notRun: target.gate.filter((entry) => !done.includes(entry)).map(({ scenario }) => scenario.name),
+    notRun: target.gate.map(({ scenario }) => scenario.name).filter((name) => !done.has(name)),
     environment: (isCutOff && attempts[0]?.results.environment) || (await target.environment(backend)),
   };
   writeJson(directory, FILES.results, results);
-  return { results, attempts, target, directory };
+  const checkers = [...new Set(target.gate.flatMap(({ scenario }) => checkersOf(target, scenario)))];
+  return { results, attempts, target, checkers, directory };
+}
+
+/** The entries that these options choose, with those of one cluster as one entry. A shard may be empty. */
+export function runsOf(
+  options: Pick<GateOptions, 'target' | 'quick' | 'shard' | 'roundsOf'>,
+): readonly GateEntry[] {
+  const { target, quick, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
+  const chosen = target.gate.filter((entry) => entry.quick === true || quick !== true);
+  // Neighbours stay together, so that a shard needs few clusters.
+  const own = chosen.filter((_, i) => Math.floor((i * count) / chosen.length) + 1 === index);
+  const clusterOf = (entry: GateEntry): GateEntry | string =>
+    (roundsOf?.(entry.scenario) ?? 1) > 1 ? entry : (entry.cluster ?? entry);
+  return Array.from(Map.groupBy(own, clusterOf), ([cluster, entries]) =>
+    typeof cluster === 'string' ? together(cluster, entries) : cluster,
+  );
+}
+
+function together(name: string, entries: readonly GateEntry[]): GateEntry {
+  const chapters = entries.map(({ scenario }) => scenario);
+  return { scenario: inChapters(name, chapters), nodes: entries[0]?.nodes ?? null };
 }
 
 /** The run of an entry. What the user has chosen comes before what the entry says. */

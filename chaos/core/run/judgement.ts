@@ -3,10 +3,11 @@ import { CheckerSet } from '../checker.ts';
 import type { Checker, CheckResult } from '../checker.ts';
 import { limits } from '../limits.ts';
 import { staysUp } from '../stays-up.ts';
-import type { Properties } from '../history/properties.ts';
+import type { Claims, Properties } from '../history/properties.ts';
 import { Tally } from '../history/tally.ts';
 import type { Measurement } from '../lab.ts';
 import type { TargetSchema } from '../scenario/target-schema.ts';
+import type { PlayedChapter } from './results.ts';
 import type { Op } from '../history/op.ts';
 import { LAB } from '../history/events.ts';
 
@@ -27,13 +28,28 @@ export function checkersOf(
 export class Judgement {
   readonly tally = new Tally();
   readonly measurements: Measurement[] = [];
+  readonly chapters: PlayedChapter[] = [];
+  readonly #checkersOf: (claims: Claims) => readonly Checker[];
   readonly #checking: CheckerSet;
+  /** the chapter that has not ended */
+  #open: PlayedChapter | null = null;
 
-  constructor(checkers: readonly Checker[], nodes: readonly string[]) {
-    this.#checking = new CheckerSet(checkers, nodes);
+  constructor(target: Pick<TargetSchema, 'workloads'>, properties: Properties, nodes: readonly string[]) {
+    this.#checkersOf = (claims) => checkersOf(target, { ...properties, claims });
+    this.#checking = new CheckerSet(this.#checkersOf(properties.claims), nodes);
   }
 
   add(op: Op): void {
+    if (this.#open !== null) this.#open.to = Math.max(this.#open.to, op.time);
+    if (LAB.chapterEnd.is(op)) this.#open = null;
+    if (LAB.chapter.is(op)) {
+      const { claims, ...chapter } = op.value;
+      this.chapters.push((this.#open = { ...chapter, from: op.time, to: op.time }));
+      this.#checking.beginChapter(
+        chapter.name,
+        chapter.skipped === undefined ? this.#checkersOf(claims) : [],
+      );
+    }
     this.tally.add(op);
     this.#checking.add(op);
     if (!LAB.measured.is(op)) return;

@@ -3,11 +3,12 @@
  * `VERSION` is refused.
  */
 import { z } from 'zod';
+import type { Checker } from '../checker.ts';
 import { NODES_MAX } from '../fault-spec.ts';
 import { Name } from '../util/files.ts';
 
 import { Verdict } from '../verdict.ts';
-import { Schedule } from '../nemesis/schedule.ts';
+import { Chapter, Schedule } from '../nemesis/schedule.ts';
 
 export const VERSION = 1;
 
@@ -45,6 +46,13 @@ const CheckResult = z.strictObject({
 
 /** A checker that a scenario switches off, and why. */
 const Exception = z.strictObject({ checker: z.string().max(100), reason: Text });
+
+/** `from` and `to` are on the history's clock. */
+const PlayedChapter = Chapter.omit({ claims: true, settings: true }).extend({
+  from: z.number(),
+  to: z.number(),
+});
+export type PlayedChapter = z.infer<typeof PlayedChapter>;
 
 const Proof = z.strictObject({
   what: Text,
@@ -104,6 +112,8 @@ export const Results = z.strictObject({
   reasons: Texts,
   /** why a fault of this run is not proven; null: all are */
   unproven: Text.nullable(),
+  /** those that began or were skipped; absent: the run had none */
+  chapters: z.array(PlayedChapter).max(1_000).readonly().optional(),
   /** of clients, by outcome */
   calls: z.strictObject({ ok: Count, fail: Count, info: Count }),
   measurements: z.array(Measurement).max(100_000).readonly(),
@@ -177,6 +187,7 @@ export const GateResults = z.strictObject({
         tookMs: Milliseconds,
         /** calls of clients */
         succeeded: Count,
+        chapters: Results.shape.chapters,
         known: Known.optional(),
         /** it was inconclusive, and the next run counts instead */
         isRepeated: z.literal(true).optional(),
@@ -186,7 +197,7 @@ export const GateResults = z.strictObject({
     .readonly(),
   /** unsupported scenarios that do not keep the gate from passing */
   allowedSkips: Texts,
-  /** scenarios that were left out, by --quick or because the gate stopped early */
+  /** scenarios that were left out, by --quick or --shard, or because the gate stopped early */
   notRun: Texts,
   environment: Environment,
 });
@@ -194,10 +205,35 @@ export type GateResults = z.infer<typeof GateResults>;
 
 /** The part of a run's results that the gate's results repeat. */
 export function toldByGate(
-  { scenario, verdict, reasons, tookMs, calls }: Results,
+  { scenario, verdict, reasons, tookMs, calls, chapters }: Results,
   directory: string,
 ): GateResults['runs'][number] {
-  return { scenario, directory, verdict, reasons, tookMs, succeeded: calls.ok };
+  return {
+    scenario,
+    directory,
+    verdict,
+    reasons,
+    tookMs,
+    succeeded: calls.ok,
+    ...(chapters && { chapters }),
+  };
+}
+
+/** The scenarios that a run stands for: its chapters, or else itself. */
+export function scenariosIn(
+  run: Pick<Results, 'scenario' | 'verdict' | 'chapters'>,
+): readonly { readonly name: string; readonly isSkipped: boolean }[] {
+  return (
+    run.chapters?.map(({ name, skipped }) => ({ name, isSkipped: skipped !== undefined })) ?? [
+      { name: run.scenario, isSkipped: run.verdict === 'unsupported' },
+    ]
+  );
+}
+
+/** The chapters in which a check saw a violation, in their order. */
+export function failedChapters({ checks, chapters = [] }: Results): readonly string[] {
+  const times = checks.flatMap(({ violations }) => violations.flatMap(({ at }) => at ?? []));
+  return chapters.flatMap(({ name, from, to }) => (times.some((at) => from <= at && at <= to) ? name : []));
 }
 
 /** What a run left: its results, the evidence of its faults, and where its files are. */
@@ -216,6 +252,8 @@ export interface Attempt extends Run {
   readonly reasons: readonly string[];
   /** it was inconclusive, and the next attempt counts instead */
   readonly isRepeated: boolean;
+  /** a chapter that has failed in the attempt before, alone on a new cluster */
+  readonly isReplay?: true;
 }
 
 /** What the reports say about a target, besides its results. */
@@ -235,5 +273,7 @@ export interface Gate {
   readonly attempts: readonly Attempt[];
   /** `properties`: promises, or the names of checkers */
   readonly target: TargetTexts & { readonly properties: readonly string[] };
+  /** of the whole gate, also of its scenarios that were not run. A promise holds if all of its checkers have passed */
+  readonly checkers: readonly Pick<Checker, 'name' | 'claim' | 'promises'>[];
   readonly directory: string;
 }

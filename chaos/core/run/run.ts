@@ -17,7 +17,7 @@ import { MACHINE_TIME } from '../util/time.ts';
 import { runClients } from '../workload.ts';
 import type { Clients } from '../workload.ts';
 import { Nemesis } from '../nemesis/nemesis.ts';
-import { play } from '../nemesis/play.ts';
+import { play, playChapters } from '../nemesis/play.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Lab, Measurement } from '../lab.ts';
@@ -26,7 +26,7 @@ import type { EvidenceFile, RunPlan, Proof, Results, Run } from './results.ts';
 import { abortOf } from './abort.ts';
 import type { Abort, AbortKind } from './abort.ts';
 import type { Scenario, ScheduleOptions } from '../scenario/scenario.ts';
-import { checkersOf, Judgement } from './judgement.ts';
+import { Judgement } from './judgement.ts';
 import { unprovenOf, verdictOf } from './verdict.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import type { Opened, Target } from '../target.ts';
@@ -102,7 +102,7 @@ class Running {
     this.#secrets = new Secrets([this.#name, ...nodes, ...services.keys(), ...ports]);
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
     this.#history = new History(path.join(this.#directory, FILES.history));
-    this.#judgement = new Judgement(checkersOf(target, scenario), this.#nodes);
+    this.#judgement = new Judgement(target, scenario, this.#nodes);
     this.#history.listen((op) => this.#judgement.add(op));
     if (options.listener !== undefined) this.#history.listen(options.listener);
   }
@@ -125,7 +125,7 @@ class Running {
     // Then the nodes were out of reach, so a timeout or an error says nothing about them.
     const isCutOff = hasLostEngine({ backend, environment });
     if (isCutOff) this.#aborts.splice(0, Infinity, abortOf('harness', 'the container engine went away'));
-    const { tally, measurements } = this.#judgement;
+    const { tally, measurements, chapters } = this.#judgement;
     const [proofs, aborts] = [this.#secrets.redactAll(this.#proofs), this.#secrets.redactAll(this.#aborts)];
     const checks = isCutOff ? [] : this.#judgement.checks(!interrupted && aborts.length === 0);
     const findings = { checks, proofs, aborts, ...this.#cleanUp, faults: tally.faults, interrupted };
@@ -143,6 +143,7 @@ class Running {
       tookMs: Math.round(performance.now() - clock),
       ...verdictOf(findings),
       unproven: unprovenOf(findings)[0] ?? null,
+      ...(chapters.length > 0 && { chapters }),
       calls: tally.counts,
       // JSON has no Infinity, so "never" is stored as null.
       measurements: measurements.map((one) => ({ ...one, ms: Number.isFinite(one.ms) ? one.ms : null })),
@@ -205,11 +206,13 @@ class Running {
     const played = (steps: Schedule['steps']): void => this.#writeRunPlan({ ...schedule, steps });
     const nemesis = new Nemesis(lab, clients, act && { played });
     try {
-      nemesis.require(schedule.steps);
+      const hasChapters = schedule.chapters !== undefined;
+      if (!hasChapters) nemesis.require(schedule.steps);
       await runClients(lab, clients, async () => {
         if (act !== undefined) played([]);
         try {
-          await (act?.(nemesis, clients) ?? play(nemesis, schedule.steps));
+          if (hasChapters) await playChapters(nemesis, clients, schedule);
+          else await (act?.(nemesis, clients) ?? play(nemesis, schedule.steps));
         } finally {
           await nemesis.end();
         }
@@ -220,7 +223,11 @@ class Running {
   }
 
   #writeRunPlan(whole: Schedule): void {
-    const schedule = { ...whole, settings: this.#secrets.redactAll(whole.settings, true) };
+    const redacted = <T extends Pick<Schedule, 'settings'>>(part: T): T => ({
+      ...part,
+      settings: this.#secrets.redactAll(part.settings, true),
+    });
+    const schedule = { ...redacted(whole), chapters: whole.chapters?.map(redacted) };
     const { scenario, backend, nodes, rounds, durationMs, seed, strictTiming = false } = this.#options;
     const about = { scenario: scenario.name, says: scenario.says, backend, nodes, rounds, durationMs, seed };
     writeJson(this.#directory, FILES.schedule, {

@@ -4,6 +4,7 @@
  */
 import type { CheckResult } from '../checker.ts';
 import type { Verdict } from '../verdict.ts';
+import { scenariosIn } from './results.ts';
 import type { GateResults, Proof, Results } from './results.ts';
 import type { Abort, AbortKind } from './abort.ts';
 
@@ -91,10 +92,12 @@ export function comparedWith(breaks: readonly string[], results: Results): Retur
 export function verdictOfGate({ runs, allowedSkips }: Pick<GateResults, 'runs' | 'allowedSkips'>): Verdict {
   const counted = runs.filter(({ isRepeated }) => isRepeated !== true);
   return worstOf(
-    counted.map((run) => {
-      const { verdict } = run.known ?? run;
-      return verdict === 'unsupported' && !allowedSkips.includes(run.scenario) ? 'inconclusive' : verdict;
-    }),
+    counted.flatMap((run) =>
+      scenariosIn(run).map(({ name, isSkipped }) => {
+        if (!isSkipped) return (run.known ?? run).verdict;
+        return allowedSkips.includes(name) ? 'unsupported' : 'inconclusive';
+      }),
+    ),
   );
 }
 

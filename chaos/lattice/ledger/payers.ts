@@ -33,6 +33,11 @@ const ANSWER_WAIT_MS = 10_000;
 const RECOVERY_LIMIT_MS = 45_000;
 const AT_ONCE = 32;
 
+export function whyNoLedger({ cluster: { backend, nodes } }: Context): string | null {
+  const hasNodes = backend !== 'simulated' && nodes.length >= Object.values(TWO_SITES).flat().length;
+  return hasNodes ? null : 'the ledger needs four real nodes';
+}
+
 export class Payers {
   readonly #context: Context;
   readonly #ledger: Ledger;
@@ -55,8 +60,8 @@ export class Payers {
   /** @param program see `LedgerOptions`. @throws ScenarioUnsupportedError, NodeStartError */
   static async start(context: Context, program?: string): Promise<Payers> {
     const { cluster, history, signal } = context;
-    if (cluster.backend === 'simulated' || cluster.nodes.length < Object.values(TWO_SITES).flat().length)
-      throw new ScenarioUnsupportedError('the ledger needs four real nodes');
+    const why = whyNoLedger(context);
+    if (why !== null || cluster.backend === 'simulated') throw new ScenarioUnsupportedError(why ?? '');
     context.progress('starting the ledger');
     const ledger = await Ledger.start({
       cluster,

@@ -1,12 +1,12 @@
 /** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
 import { outcomeLane } from '../../plugin.ts';
-import type { Workload } from '../../plugin.ts';
+import type { Claims, Workload } from '../../plugin.ts';
 import { contextOf } from '../context.ts';
 import { Claim } from '../settings.ts';
 import { keepWriting } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
 import { PAY } from './ops.ts';
-import { Payers } from './payers.ts';
+import { Payers, whyNoLedger } from './payers.ts';
 import { TWO_SITES } from './sites.ts';
 
 const ACTIONS = {
@@ -26,31 +26,38 @@ export function ledgerWorkload(program?: string): Workload {
     lanes: [outcomeLane(PAY.f)],
     open(lab, schedule) {
       const context = contextOf(lab, schedule);
-      const isClaimed = 'ledger' in schedule.claims;
+      const isClaimed = [schedule, ...(schedule.chapters ?? [])].some(({ claims }) => 'ledger' in claims);
       const witnesses: readonly string[] = isClaimed ? Object.values(TWO_SITES).flat() : [];
       let payers: Payers | undefined;
+      const begin = async ({ claims }: { readonly claims: Claims }): Promise<void> => {
+        if (!('ledger' in claims)) return;
+        payers = await Payers.start(context, program);
+        await keepWriting(context, context.members);
+      };
+      const end = async (isWhole: boolean): Promise<void> => {
+        await (isWhole ? payers?.finish() : payers?.readLast());
+        // Its heartbeats would keep the roots from settling.
+        await payers?.close();
+        payers = undefined;
+      };
       return {
-        async start() {
-          if (!isClaimed) return;
-          payers = await Payers.start(context, program);
-          await keepWriting(context, context.members);
-        },
+        start: () => begin(schedule),
+        beginChapter: begin,
+        endChapter: () => end(true),
         action({ action, nodes }) {
           if (!Object.hasOwn(ACTIONS, action)) return null;
           const kind = action === 'kill-ledger' ? 'kill' : 'clone';
           const isPossible = nodes.every((node) => witnesses.includes(node));
           return {
-            whyNot: isPossible ? null : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
+            whyNot: isPossible
+              ? whyNoLedger(context)
+              : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
             perform: async (hold) =>
               void (await Promise.all(nodes.map(async (node) => payers?.disturb(kind, node, hold)))),
           };
         },
         recover: async (healedAt) => payers?.recover(healedAt),
-        async readFinal(isWhole) {
-          await (isWhole ? payers?.finish() : payers?.readLast());
-          // Its heartbeats would keep the roots from settling.
-          await payers?.close();
-        },
+        readFinal: end,
         close: async () => payers?.close(),
       };
     },

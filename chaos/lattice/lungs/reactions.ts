@@ -15,20 +15,23 @@ const REFUSED_MS = 1_000;
 
 export class Reactions {
   readonly #context: Context;
-  readonly #claims: Claims;
   /** since the last recovery */
   readonly #probes: ProbeSteps[] = [];
+  /** A capture takes a second, so each mode gets one. */
+  readonly #captured = new Set<string>();
   #hasDepartures = false;
 
-  constructor(context: Context, claims: Claims) {
+  constructor(context: Context) {
     this.#context = context;
-    this.#claims = claims;
   }
 
   /** Call it before the injection. The fault must stay in force until `inForce` has resolved. */
-  async watch(injection: Injection): Promise<Required<Pick<ProbeSteps, 'inForce' | 'healed'>>> {
+  async watch(
+    injection: Injection,
+    claims: Claims,
+  ): Promise<Required<Pick<ProbeSteps, 'inForce' | 'healed'>>> {
     const context = this.#context;
-    const probes = await beginProbes(context, this.#claims, injection);
+    const probes = await beginProbes(context, claims, injection);
     this.#probes.push(...probes);
     for (const member of context.members)
       if (injection.nodes.includes(member.node.name)) await writeLast(context, member, injection);
@@ -41,7 +44,7 @@ export class Reactions {
         await settle(context);
         const situation = context.reachability.at(context.history.now());
         const onHttp = context.members.find(({ node }) => situation.modeOf(node.name) === 'HTTP');
-        if (injection.isAlone() && onHttp !== undefined) await measureTraffic(context, onHttp);
+        if (injection.isAlone() && onHttp !== undefined) await this.#capture('HTTP', onHttp);
       },
       healed: () => perform(probes, 'healed'),
     };
@@ -59,7 +62,12 @@ export class Reactions {
     const since = ({ node }: Context['members'][number]): number =>
       observer.latest(node.name)?.modeSince ?? 0;
     const last = members.toSorted((a, b) => since(a) - since(b)).at(-1);
-    if (last !== undefined) await measureTraffic(this.#context, last);
+    if (last !== undefined) await this.#capture('P2P', last);
+  }
+
+  async #capture(mode: string, member: Context['members'][number]): Promise<void> {
+    if (!this.#captured.has(mode) && (await measureTraffic(this.#context, member)) === mode)
+      this.#captured.add(mode);
   }
 }
 

@@ -18,8 +18,8 @@ const VALUE_BYTES = 32_768;
 /** When a heartbeat is late, a node may rightly send a write over the other lung. That does not happen every time. */
 const ATTEMPTS = 3;
 
-/** Records a `traffic` event, unless the node reaches nobody. */
-export async function measureTraffic(context: Context, member: Member): Promise<void> {
+/** Records a `traffic` event, unless the node reaches nobody. @returns the mode, if the capture is complete */
+export async function measureTraffic(context: Context, member: Member): Promise<string | null> {
   let line: Traffic | null = null;
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
     const next = await context.captures.run(() => measureOnce(context, member));
@@ -27,6 +27,7 @@ export async function measureTraffic(context: Context, member: Member): Promise<
     if (line === null || isOnNamedLung(line) || (line.captured?.readable.length ?? 0) > 0) break;
   }
   if (line !== null) context.history.add(OBSERVED.traffic.op(line, member.node.name));
+  return line?.captured ? line.mode : null;
 }
 
 async function measureOnce(

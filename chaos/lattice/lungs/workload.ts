@@ -5,7 +5,16 @@
 import { isLinkedWithAll } from '../cluster/linked.ts';
 import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
 import { budgetOf, Duration, LAB } from '../../plugin.ts';
-import type { Action, ActionStep, Claims, Clients, FaultWatch, Injection, Workload } from '../../plugin.ts';
+import type {
+  Action,
+  ActionStep,
+  Chapter,
+  Claims,
+  Clients,
+  FaultWatch,
+  Injection,
+  Workload,
+} from '../../plugin.ts';
 import { ACTIONS } from './actions.ts';
 import { z } from 'zod';
 import { OBSERVED } from '../observations.ts';
@@ -17,7 +26,7 @@ import { modeTraffic, privateTraffic } from './checkers/traffic.ts';
 import { measureInForce, measureLifted, untilNoticed } from './measures.ts';
 import type { FaultInForce } from './measures.ts';
 import { Reactions } from './reactions.ts';
-import { Claim } from '../settings.ts';
+import { Claim, Settings } from '../settings.ts';
 import { contextOf } from '../context.ts';
 import { keepWriting, until, untilSeen, writeFresh } from '../steps.ts';
 import type { Context } from '../context.ts';
@@ -65,12 +74,17 @@ export const lungsWorkload: Workload = {
 class LungClients implements Clients {
   readonly #context: Context;
   readonly #reactions: Reactions;
-  readonly #recoveryBudgetMs: number | null;
+  #claims: Claims;
 
   constructor(context: Context, claims: Claims) {
     this.#context = context;
-    this.#reactions = new Reactions(context, claims);
-    this.#recoveryBudgetMs = budgetOf(claims, 'recovery');
+    this.#claims = claims;
+    this.#reactions = new Reactions(context);
+  }
+
+  beginChapter({ claims, settings }: Chapter): void {
+    this.#claims = claims;
+    this.#context.observer.everyMs = Settings.parse(settings)['status-every'];
   }
 
   start(): Promise<void> {
@@ -81,7 +95,7 @@ class LungClients implements Clients {
   async watch(injection: Injection): Promise<FaultWatch> {
     const { id, spec, isAlone } = injection;
     const context = this.#context;
-    const reaction = await this.#reactions.watch(injection);
+    const reaction = await this.#reactions.watch(injection, this.#claims);
     // Start watching before the injection: the engine may report the end of a node long after the others noticed it.
     const noticing = isAlone() ? untilNoticed(context, spec) : Promise.resolve(null);
     noticing.catch(() => undefined);
@@ -143,7 +157,7 @@ class LungClients implements Clients {
       what: RECOVERY,
       from: healedAt,
       ms: recoveredAt - healedAt,
-      budgetMs: this.#recoveryBudgetMs,
+      budgetMs: budgetOf(this.#claims, 'recovery'),
       round: 0,
     });
     context.progress('P2P and new writes everywhere');

@@ -1,7 +1,7 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
 import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from '../../plugin.ts';
-import type { Scenario } from '../../plugin.ts';
+import type { GateEntry, Scenario } from '../../plugin.ts';
 import { busyMachine } from './busy-machine.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
 import { ledgerRandom } from './ledger-random.ts';
@@ -12,28 +12,32 @@ import { rollingUpgrade } from './rolling-upgrade.ts';
 /** Every change has to pass these. */
 const QUICK = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
 
+/** The chapters of the gate, by their cluster. Those of one cluster have the same `setup` and `limits`. */
+const CLUSTERS = {
+  default: [
+    'p2p-start',
+    'p2p-cut',
+    'one-lung',
+    'forced-modes',
+    'halves',
+    'partial-cuts',
+    'loss',
+    'node-kill',
+    'restarts',
+    'scaling',
+    'intruder',
+  ],
+  bank: ['new-key', 'clock-jump', 'disk-full', 'power-loss', 'damaged-store', 'lost-disk', 'ledger'],
+};
+
 /** The scenarios that decide whether the lattice may be trusted, in this order. */
-export const GATE: readonly { readonly scenario: Scenario; readonly quick: boolean }[] = [
-  'p2p-start',
-  'p2p-cut',
-  'one-lung',
-  'forced-modes',
-  'halves',
-  'partial-cuts',
-  'node-kill',
-  'restarts',
-  'power-loss',
-  'lost-disk',
-  'disk-full',
-  'intruder',
-  'new-key',
-  'ledger',
-  'ledger-power',
-].map((name) => ({ scenario: shipped(name), quick: QUICK.has(name) }));
+export const GATE: readonly GateEntry[] = Object.entries(CLUSTERS).flatMap(([cluster, names]) =>
+  names.map((name) => ({ scenario: shipped(name), cluster, quick: QUICK.has(name) })),
+);
 
 /** The last five compute their steps, so they are written in TypeScript. */
 const MORE = [
-  ...['clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss', 'rolling-restart'].map(shipped),
+  ...['crowd', 'dns-gone', 'far-sites', 'rolling-restart'].map(shipped),
   busyMachine,
   ledgerRandom,
   liar,

@@ -46,9 +46,16 @@ export class Recorder {
   readonly #history: History;
   readonly #idle = new Map<Member, Client[]>();
   #labels = 0;
+  #pause: Promise<unknown> | null = null;
 
   constructor(history: History) {
     this.#history = history;
+  }
+
+  /** No call begins before this has ended. */
+  async pausedFor<T>(work: Promise<T>): Promise<T> {
+    this.#pause = work.catch(() => undefined);
+    return work.finally(() => (this.#pause = null));
   }
 
   /** A label that no other write has. */
@@ -126,6 +133,7 @@ export class Recorder {
     value: NoInfer<Input>,
     act: (client: Client) => Promise<NoInfer<Output>>,
   ): Promise<Output | NotDone> {
+    if (this.#pause !== null) await this.#pause;
     const idle = this.#idle.get(member) ?? [];
     this.#idle.set(member, idle);
     const client = idle.pop() ?? this.#connect(member);

@@ -35,6 +35,8 @@ interface GrowingFact extends Fact {
   readonly isLocal: boolean;
 }
 
+/** The classes of `OBSERVED.behind`. */
+export const BEHIND_MS = [250, 1_000] as const;
 /** A write that is unseen for this long has missed every budget, so its exact time matters less. */
 const OVERDUE_MS = 2_000;
 /** The pause between two reads of an overdue write, as a multiple of `readEveryMs`. */
@@ -49,6 +51,8 @@ export class UniqueFacts {
   readonly #loops: Loops;
   /** by node: when a fault last destroyed its state */
   readonly #destroyedAt = new Map<string, number>();
+  /** by reader: its class, and by writer the acknowledgement of the oldest fact that it lacks */
+  readonly #lags = new Map<string, { behindMs: number; readonly since: Map<string, number> }>();
   #count = 0;
   #isWatching = false;
   #watchers: readonly Promise<void>[] = [];
@@ -134,9 +138,19 @@ export class UniqueFacts {
         seenAt.set(node.name, this.#modules.history.add(OBSERVED.seen.op(key, node.name)));
       next += readable.length;
       if (readable.length > 0) continue;
+      this.#noteLag(node.name, writer, facts[next]?.ackedAt ?? Infinity);
       if (node.state === 'running' && this.#mayBeLost(facts[next])) next += 1;
       else await this.#modules.time.wait(this.#pauseMs(facts[next]));
     }
+  }
+
+  #noteLag(reader: string, writer: string, since: number): void {
+    const { history } = this.#modules;
+    const lag = this.#lags.get(reader) ?? { behindMs: -1, since: new Map<string, number>() };
+    const ms = history.now() - Math.min(...lag.since.set(writer, since).values());
+    const behindMs = BEHIND_MS.findLast((least) => ms > least) ?? 0;
+    if (behindMs !== lag.behindMs) history.add(OBSERVED.behind.op(behindMs, reader));
+    this.#lags.set(reader, { ...lag, behindMs });
   }
 
   #mayBeLost(fact: GrowingFact | undefined): boolean {

@@ -1,6 +1,6 @@
 /**
- * The workload `store`: clients use the whole API of every node, and a model judges the answers. The clients never
- * pause, so the states of the nodes are compared only at the end.
+ * The workload `store`: clients use the whole API of every node, and a model judges the answers. The roots are
+ * compared after each chapter, and the whole states at the end.
  */
 import type { Workload } from '../../plugin.ts';
 import { closeContext, contextOf } from '../context.ts';
@@ -8,7 +8,8 @@ import { FACT_PREFIX } from '../keys.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { OBSERVED } from '../observations.ts';
 import { Claim, Settings } from '../settings.ts';
-import { reachSteadyState, readFinals, readLast } from '../steps.ts';
+import { BEHIND_MS } from './unique-facts.ts';
+import { compareRoots, reachSteadyState, readFinals, readLast } from '../steps.ts';
 import { STORE } from './calls.ts';
 import { availability } from './checkers/availability.ts';
 import { convergence } from './checkers/convergence.ts';
@@ -31,12 +32,17 @@ export const storeWorkload: Workload = {
   ],
   lanes: [
     {
-      name: 'Merkle root',
-      says: 'Nodes whose roots have the same colour have the same state.',
-      legend: {},
-      stateOf: (op) => (OBSERVED.root.is(op) ? op.value : OBSERVED.unreachable.is(op) ? '' : null),
+      name: 'behind',
+      says: 'A node is behind while it lacks a write that another node has acknowledged.',
+      legend: {
+        0: { colour: 'green', means: 'up to date' },
+        [BEHIND_MS[0]]: { colour: 'amber', means: 'over 0.25 s behind' },
+        [BEHIND_MS[1]]: { colour: 'red', means: 'over 1 s behind' },
+      },
+      stateOf: (op) => (OBSERVED.behind.is(op) ? String(op.value) : null),
     },
   ],
+  markOf: (op) => (OBSERVED.rootsMet.is(op) ? 'equal roots' : null),
   visibility: {
     budgetMs: BUDGETS_MS.gossip,
     keyWrittenBy: (call) =>
@@ -55,6 +61,7 @@ export const storeWorkload: Workload = {
         const member = context.members.find(({ node }) => node.name === name);
         return (await member?.client.status().catch(() => null)) ?? null;
       },
+      endChapter: () => compareRoots(context),
       stop: () => clients.stop(),
       readFinal: (isWhole) => (isWhole ? readFinals(context) : readLast(context)),
       // It is the first workload, and so the last to be closed.

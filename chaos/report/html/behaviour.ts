@@ -15,9 +15,8 @@ speak(asked.toLowerCase().startsWith('pt') ? 'pt-BR' : 'en');
 for (const button of document.querySelectorAll('[data-speak]'))
   button.addEventListener('click', () => speak(button.dataset.speak));
 
-const lanes = document.getElementById('lanes');
-const cursor = document.getElementById('cursor');
-if (lanes !== null && cursor !== null) {
+for (const lanes of document.querySelectorAll('svg.lanes')) {
+  const cursor = lanes.querySelector('.cursor');
   const numbers = Object.entries(lanes.dataset).map(([name, text]) => [name, Number(text)]);
   const { from, to, left, right } = Object.fromEntries(numbers);
   const show = (at) => {
@@ -32,7 +31,9 @@ if (lanes !== null && cursor !== null) {
     if (x >= left && x <= right) show(from + ((x - left) / (right - left)) * (to - from));
   });
   for (const jump of document.querySelectorAll('button.jump')) jump.addEventListener('click', () => {
-    show(Number(jump.dataset.at));
+    const at = Number(jump.dataset.at);
+    if (at < from || at > to) return;
+    show(at);
     const isCalm = matchMedia('(prefers-reduced-motion: reduce)').matches;
     lanes.scrollIntoView({ block: 'center', behavior: isCalm ? 'auto' : 'smooth' });
   });

@@ -44,10 +44,11 @@ function section({ title, note, head, rows }: Table, translations: Translations)
     html`<th class="${kinds[i] ?? ''}">
       ${said(text, translations)}${means === undefined ? null : html`<small>${said(means, translations)}</small>`}
     </th>`;
-  const cell = ({ text, tone, run }: Cell, i: number): Markup => {
+  const cell = ({ text, tone, run, chapter }: Cell, i: number): Markup => {
     const link =
       run &&
-      html`<a href="${encodeURIComponent(path.basename(run.directory))}/report.html"
+      html`<a
+        href="${encodeURIComponent(path.basename(run.directory))}/report.html${chapter === undefined ? '' : `#${chapter}`}"
         >${said(text, translations)}</a
       >`;
     return html`<td class="${kinds[i] ?? ''} t-${tone ?? 'none'}">${link ?? said(text, translations)}</td>`;

@@ -1,6 +1,7 @@
 /** The picture of a run. Each node has a strip for each lane in which it has a state. Faults are bands over them. */
 import { hash } from 'node:crypto';
 import type { Band, Mark, Strip, Timeline } from '../timeline.ts';
+import type { PlayedChapter } from '../../core/run/results.ts';
 import { inPortuguese } from '../translation.ts';
 import type { Translations } from '../translation.ts';
 import { both, said, svgSaid } from './bilingual.ts';
@@ -38,8 +39,12 @@ export function timelineScale(timeline: Timeline): Scale {
   return scaleOf(timeline.from, timeline.to, LEFT, RIGHT);
 }
 
-export function renderLanes(timeline: Timeline, translations: Translations): Markup {
-  const scale = timelineScale(timeline);
+/** One chart for the whole run, or one for each chapter. */
+export function renderLanes(
+  timeline: Timeline,
+  chapters: readonly PlayedChapter[],
+  translations: Translations,
+): Markup {
   const byNode = Map.groupBy(timeline.strips, ({ node }) => node);
   // A node that no client uses, such as a database, has a row for its faults.
   for (const node of timeline.bands.flatMap(({ nodes }) => nodes)) byNode.set(node, byNode.get(node) ?? []);
@@ -50,9 +55,23 @@ export function renderLanes(timeline: Timeline, translations: Translations): Mar
     bottom += height;
     return { node, strips, top, height };
   });
-  const content = html`${timeline.bands.map((band) => renderBand(band, rows, scale, translations))}
-  ${rows.map((row) => renderRow(row, scale, translations))}
-  ${renderMarks(timeline.marks, scale, bottom, translations)}`;
+  const chart = ({ from, to }: Pick<Timeline, 'from' | 'to'>): Markup => {
+    const scale = scaleOf(from, to, LEFT, RIGHT);
+    const bands = timeline.bands.filter((band) => band.from <= to && (band.to ?? to) >= from);
+    const marks = timeline.marks.filter(({ at }) => from <= at && at <= to);
+    const content = html`${bands.map((band) => renderBand(band, rows, scale, translations))}
+    ${rows.map((row) => renderRow(row, scale, translations))}
+    ${renderMarks(marks, scale, bottom, translations)}`;
+    return html`<div class="wide">${renderChart(scale, bottom, content)}</div>`;
+  };
+  const ofChapter = ({ name, says, skipped, ...times }: PlayedChapter): Markup =>
+    html`<h3 id="${name}">${name}</h3>
+      <p class="note">${said(says, translations)}</p>
+      ${skipped === undefined ? chart(times) : html`<p class="t-unsure">${said('skipped', {})}: ${skipped}</p>`}`;
+  const lastTo = chapters.at(-1)?.to ?? Infinity;
+  const end = (): Markup =>
+    html`<h3>${both('Final reads', 'Leituras finais')}</h3>
+      ${chart({ from: lastTo, to: timeline.to })}`;
   const lanes = [...new Set(timeline.strips.map(({ lane }) => lane))];
   const legend = new Map(
     lanes.flatMap((lane) => Object.values(lane.legend)).map((one) => [one.means, one.colour]),
@@ -64,11 +83,12 @@ export function renderLanes(timeline: Timeline, translations: Translations): Mar
       ${lanes.map(({ says }) => (says === undefined ? null : html`${said(says, translations)} `))}
       ${more > 0 ? both(`${more} more nodes are in history.jsonl.`, `Mais ${more} nós estão em history.jsonl.`) : null}
     </p>
-    <div class="wide">${renderChart(scale, bottom, content)}</div>
+    ${chapters.length === 0 ? chart(timeline) : null}
     <p class="legend">
       ${Array.from(legend, ([means, colour]) => swatch(colour, said(means, translations)))}
       <span><i class="k-band"></i>${both('fault', 'falha')}</span>
     </p>
+    ${chapters.map(ofChapter)} ${lastTo < timeline.to ? end() : null}
   </section>`;
 }
 
@@ -80,7 +100,6 @@ function swatch(colour: string, label: Markup): Markup {
 function renderChart(scale: Scale, bottom: number, content: Markup): Markup {
   return html`<svg
     class="lanes"
-    id="lanes"
     viewBox="0 0 ${WIDTH} ${bottom + AXIS}"
     role="img"
     aria-labelledby="lanes-title"
@@ -90,7 +109,7 @@ function renderChart(scale: Scale, bottom: number, content: Markup): Markup {
     data-right="${RIGHT}"
   >
     ${axis(scale, bottom)} ${content}
-    <g id="cursor" class="cursor" visibility="hidden">
+    <g class="cursor" visibility="hidden">
       <line x1="0" x2="0" y1="${LABELS - 12}" y2="${bottom}" />
       <text y="${LABELS - 3}"></text>
     </g>
@@ -119,8 +138,11 @@ function renderRow({ node, strips, top }: Row, scale: Scale, translations: Trans
 
 function renderStrip({ lane, changes }: Strip, scale: Scale, y: number, translations: Translations): Markup {
   // Of the changes within one pixel, only the first and the last are drawn.
-  const pixels = changes.map(({ at }) => Math.floor(scale.x(at)));
-  const shown = changes.filter((_, i) => pixels[i] !== pixels[i - 1] || pixels[i] !== pixels[i + 1]);
+  const within = changes.filter(
+    ({ at }, i) => at <= scale.to && (changes[i + 1]?.at ?? Infinity) > scale.from,
+  );
+  const pixels = within.map(({ at }) => Math.floor(scale.x(at)));
+  const shown = within.filter((_, i) => pixels[i] !== pixels[i - 1] || pixels[i] !== pixels[i + 1]);
   const boxes = shown.map(({ at, state }, i) => {
     if (state === '') return null;
     const x = scale.x(at);

@@ -22,7 +22,7 @@ export interface ReportOf {
 export function renderReport(report: ReportOf): string {
   const { results, evidence, timeline, target = {} } = report;
   const { translations = {} } = target;
-  const pictures = html`${renderLanes(timeline, translations)} ${latencies(timeline)}`;
+  const pictures = html`${renderLanes(timeline, results.chapters ?? [], translations)} ${latencies(timeline)}`;
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
     html`${head(results, target)}${verdict(results)}${figures(report)}${pictures}

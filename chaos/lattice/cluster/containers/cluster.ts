@@ -85,6 +85,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   #template: Inspection | null = null;
   readonly #adding = new Serial();
   #newcomers = 0;
+  #hasLeavers = false;
   /** the volume on the disk that all replicas share; null: none */
   #sharedDisk: string | null = null;
 
@@ -166,6 +167,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   async shrink(): Promise<void> {
     await this.members.at(-1)?.remove();
     this.members.pop();
+    this.#hasLeavers = true;
   }
 
   /** As `docker compose run --rm init key STEP`. @returns the keys by fingerprint, the one in use first */
@@ -253,7 +255,9 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     this.members.push(node);
     await this.#prepare(node);
     // A free slot may be that of a node that is down, or of an earlier newcomer.
-    await node.pin(`${STATE_ROOT}/newcomer-${(this.#newcomers += 1)}`);
+    const hasFreeSlot =
+      this.#hasLeavers || this.nodes.slice(0, this.#options.nodes).some((one) => one !== node && !one.isUp);
+    if (hasFreeSlot) await node.pin(`${STATE_ROOT}/newcomer-${(this.#newcomers += 1)}`);
     return node;
   }
 }

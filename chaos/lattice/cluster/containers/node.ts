@@ -16,6 +16,8 @@ import type {
   Hogs,
   NodeModules,
   NodeOptions,
+  StateChange,
+  StateChecksums,
   StopReport,
 } from '../../../plugin.ts';
 import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
@@ -47,6 +49,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly #lattice: LatticeModules;
   #stateDirectory: string | null = null;
   #isPinned = false;
+  #isWiped = false;
   /** `failed`: it ended before it served. That is a failed start, and no death. */
   #phase: 'starting' | 'failed' | 'served' = 'starting';
   #started: StartReport = { launchedAt: 0, answersAt: 0, servesAt: 0 };
@@ -92,15 +95,16 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     await this.awaitRestart();
     if (this.state !== 'stopped') return this.#started;
     const isAnotherFree = this.#lattice.nodes.some((node) => node !== this && (!node.isUp || node.#isPinned));
-    if (isAnotherFree && !this.#isPinned && !this.#lattice.isAdopted) await this.pin(this.stateDirectory);
+    if (this.#isWiped && isAnotherFree && !this.#isPinned) await this.pin(this.stateDirectory);
+    this.#isWiped = false;
     this.#phase = 'starting';
     await super.start(before);
     return this.untilServing();
   }
 
   /**
-   * Gives the stopped node a fixed state directory. A replica may take any free slot, and so another node's identity,
-   * but the history needs a name to mean one state. A pinned node locks no slot.
+   * Gives the stopped node a fixed state directory. A replica whose own slot is empty takes any free one with a state,
+   * and so another node's identity, but the history needs a name to mean one state. A pinned node locks no slot.
    */
   async pin(directory: string): Promise<void> {
     [this.#isPinned, this.#stateDirectory] = [true, directory];
@@ -204,6 +208,11 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
 
   tryWrite(characters: number): ReturnType<typeof tryWriteTo> {
     return tryWriteTo({ url: this.url, apiToken: this.#lattice.apiToken }, characters);
+  }
+
+  override changeState(change: StateChange): Promise<StateChecksums> {
+    this.#isWiped ||= change === 'wipe';
+    return super.changeState(change);
   }
 
   override onState(script: string): Promise<string> {
