@@ -103,18 +103,19 @@ it('shows what the checkers concluded about each promise, what is not covered, a
     b: [{ ...OPEN, checks: [check('x', 'pass', 'P1', 'P2')] }, PASS],
     c: [SKIP],
   });
-  expect(text.replaceAll(/ +/g, ' ')).toContain(
+  expect(text.replaceAll(/ +/g, ' ').replace(/^(all .*) \d+ s$/m, '$1 0 s')).toContain(
     [
       'scenario verdict P1 P2 took',
       'a FAIL ✕ · 15 s',
       'b, first attempt inconclusive ? ? 15 s',
-      'b pass ✓ · 15 s',
+      'b pass ◐ · 15 s',
       'c skipped · · 15 s',
+      'all FAIL ✕ · 0 s',
       '',
       'Not covered',
       'what why',
-      'P2 the nodes converge: no scenario has decided this',
       'P1 no scenario kills all nodes at the moment when a writer loses its disk',
+      'P2 the nodes converge: no scenario has decided this',
       'c no disk',
       '',
       'Exceptions',
@@ -186,6 +187,7 @@ async function gateOf(
     translations: TRANSLATIONS,
     ...(name === undefined && { budgetsSay: 'A missed budget may pass.' }),
     gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
+    workloads: [],
     environment: async () => NO_ENGINE,
   } as unknown as Target;
   const { signal } = new AbortController();

@@ -233,7 +233,9 @@ export function scenariosIn(
 /** The chapters in which a check saw a violation, in their order. */
 export function failedChapters({ checks, chapters = [] }: Results): readonly string[] {
   const times = checks.flatMap(({ violations }) => violations.flatMap(({ at }) => at ?? []));
-  return chapters.flatMap(({ name, from, to }) => (times.some((at) => from <= at && at <= to) ? name : []));
+  const played = chapters.filter(({ skipped }) => skipped === undefined);
+  const failed = new Set(times.map((at) => played.findLast(({ from, to }) => from <= at && at <= to)));
+  return played.flatMap((chapter) => (failed.has(chapter) ? chapter.name : []));
 }
 
 /** What a run left: its results, the evidence of its faults, and where its files are. */

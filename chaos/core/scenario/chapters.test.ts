@@ -1,0 +1,144 @@
+/** Gates in chapters, on three simulated nodes. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { newDirectory } from '../../../test/support/directory.ts';
+import { LATTICE } from '../../lattice/target.ts';
+import { judgeAgain } from '../../pack/judge-again.ts';
+import { renderGate } from '../../report/text.ts';
+import { runAndReport } from '../../report/write.ts';
+import { judged } from '../checker.ts';
+import type { Checker, Violation } from '../checker.ts';
+import { FAULT } from '../history/events.ts';
+import { runGate, runsOf } from '../run/gate.ts';
+import type { GateOptions } from '../run/gate.ts';
+import { scheduleOf } from '../run/run.ts';
+import type { Target } from '../target.ts';
+import { inChapters } from './chapters.ts';
+import type { Scenario } from './scenario.ts';
+import { scheduled } from './scheduled.ts';
+
+const noKills: Checker = {
+  name: 'no-kills',
+  claim: 'nothing is killed',
+  promises: ['P2'],
+  begin: () => {
+    const kills: Violation[] = [];
+    return {
+      add: (op) =>
+        void (
+          FAULT.is(op) &&
+          op.value.spec.kind === 'kill' &&
+          kills.push({ what: 'a kill', at: op.time, node: null })
+        ),
+      verdict: () => judged(kills, 'seen'),
+    };
+  },
+};
+const CLAIMED = { 'no-kills': true } as const;
+
+it('holds a claim only in the chapters that make it, and skips what the cluster cannot play', async () => {
+  const chapters = [chapter('a', 'freeze', CLAIMED), chapter('b', 'kill'), chapter('c', 'disk-full')];
+  const gate = await gateOf(chapters);
+  const [{ results, directory } = missing()] = gate.attempts;
+  expect(gate.results).toMatchObject({ verdict: 'pass', allowedSkips: ['c'], notRun: [] });
+  expect(results.checks.find(({ checker }) => checker === 'no-kills')?.detail).toBe('a: seen');
+  expect(renderGate(gate)).toMatch(/^– a +pass .*\n– b +pass .*\n– c +skipped /m);
+  expect(readFileSync(path.join(directory, 'report.html'), 'utf8').match(/<h3 id="\w+"/g)).toHaveLength(3);
+
+  const targets = { builtIn: targetOf(chapters) };
+  expect((await judgeAgain(directory, targets)).differences).toEqual([]);
+  const history = path.join(directory, 'history.jsonl');
+  writeFileSync(history, readFileSync(history, 'utf8').replace('"claims":{"no-kills":true}', '"claims":{}'));
+  expect((await judgeAgain(directory, targets)).differences).toContain(
+    "its chapters have other checks than the lab's",
+  );
+});
+
+it('names the chapter that has failed, and plays it again on a new cluster', async () => {
+  const gate = await gateOf([chapter('a', 'freeze', CLAIMED), chapter('b', 'kill', CLAIMED)]);
+  expect(gate.results.runs).toMatchObject([
+    { scenario: 'shared', verdict: 'fail' },
+    { scenario: 'b-alone', verdict: 'fail', chapters: [{ name: 'b' }] },
+  ]);
+  expect(renderGate(gate)).toMatch(/^– a +\d+ s\n– b +FAIL /m);
+});
+
+it('shows a promise as partial if one of its checkers did not run, and needs leave to skip in CI', async () => {
+  import.meta.jest.replaceProperty(process, 'env', { ...process.env, CI: 'true' });
+  const gate = await gateOf([chapter('a', 'freeze'), chapter('b', 'disk-full', CLAIMED)]);
+  import.meta.jest.restoreAllMocks();
+  expect(gate.results.verdict).toBe('inconclusive');
+  expect(renderGate(gate)).toMatch(/^shared +pass +◐ /m);
+  expect(renderGate(gate)).toMatch(/^P2 +nothing is killed$/m);
+});
+
+it('gives a chapter the same victims when it is alone, and other chapters other ones', () => {
+  const chapters = ['a', 'b', 'c', 'd'].map((name) => chapter(name, 'kill'));
+  const victims = (those: readonly Scenario[]) =>
+    scheduleOf({
+      target: LATTICE,
+      scenario: inChapters('x', those),
+      nodes: 5,
+      seed: 1,
+      rounds: 1,
+      durationMs: null,
+    }).steps.map((step) => (step.do === 'fault' ? step.spec.nodes?.join() : ''));
+  expect(chapters.flatMap((one) => victims([one]))).toEqual(victims(chapters));
+  expect(new Set(victims(chapters)).size).toBeGreaterThan(1);
+});
+
+it.each([1, 2, 3, 7, 50])('puts each scenario of the gate into exactly one of %i shards', (count) => {
+  const played = Array.from({ length: count }, (_, i) =>
+    runsOf({ target: LATTICE, shard: { index: i + 1, count } }),
+  )
+    .flat()
+    .flatMap(
+      ({ scenario }) =>
+        scheduleOf({ target: LATTICE, scenario, nodes: 5, seed: 1, rounds: 1, durationMs: null }).chapters ??
+        [],
+    );
+  expect(played.map(({ name }) => name)).toEqual(LATTICE.gate.map(({ scenario }) => scenario.name));
+});
+
+function chapter(name: string, kind: string, claims = {}): Scenario {
+  const steps: Parameters<typeof scheduled>[0]['steps'] = ({ nodes }) => [
+    { at: 0, holdMs: 200, spec: { kind, nodes: nodes.slice(0, 1) } },
+  ];
+  return scheduled({ name, says: name, claims, steps });
+}
+
+/** The lattice's clients, judged only by the lab's own checkers and `no-kills`. */
+function targetOf(chapters: readonly Scenario[]): Target {
+  return {
+    ...LATTICE,
+    properties: ['P2'],
+    workloads: [
+      ...LATTICE.workloads.map((workload) => ({
+        ...workload,
+        checkers: () => workload.checkers({}).filter(({ name }) => name === 'convergence'),
+      })),
+      { name: 'more', checkers: (claims) => ('no-kills' in claims ? [noKills] : []), open: () => null },
+    ],
+    gate: chapters.map((scenario) => ({ scenario, cluster: 'shared' })),
+    scenarios: new Map(chapters.map((scenario) => [scenario.name, scenario])),
+  };
+}
+
+function gateOf(chapters: readonly Scenario[]) {
+  const { signal } = new AbortController();
+  const place = { resultsIn: newDirectory(), signal };
+  const options: GateOptions = {
+    target: targetOf(chapters),
+    backend: 'simulated',
+    nodes: 3,
+    seed: 1,
+    ...place,
+  };
+  const allowSkip = chapters.flatMap(({ name }) => (name === 'c' ? name : []));
+  const progress = { step: () => undefined, ended: () => undefined };
+  return runGate({ ...options, allowSkip }, { run: runAndReport, progress });
+}
+
+function missing(): never {
+  throw new Error('the gate made no run');
+}
