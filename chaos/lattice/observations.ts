@@ -62,8 +62,10 @@ export const OBSERVED = {
   ),
   /** why it gives no status */
   unreachable: observation('unreachable', LongText),
-  /** the first digits of the node's Merkle root, whenever it has changed */
-  root: observation('root', root),
+  /** for how long the node has at least lacked an acknowledged write of another, in ms, whenever that class changes */
+  behind: observation('behind', count),
+  /** with all clients waiting, every node has reported this root */
+  rootsMet: eventType('lattice', 'roots-met', root),
   /** the operator forces a lung, or returns to automatic (null) */
   force: observation('force', lung.nullable()),
   probe: observation('probe', Probe),

@@ -123,7 +123,7 @@ describe('a pack that is judged again', () => {
           verdict: 'unsupported',
         }),
       });
-    const watched = JSON.stringify({ ...OBSERVED.root.op('00', 'a'), time: 1 });
+    const watched = JSON.stringify({ ...OBSERVED.unreachable.op('it is stopped', 'a'), time: 1 });
     await expect(verify(relabelled([watched, '']), null)).resolves.toBeDefined();
     const died = JSON.stringify({ ...LAB.died.op({ exitCode: 1, said: '' }, 'a'), time: 1 });
     for (const pack of [relabelled(played, results.calls), relabelled([died, ''])])
@@ -297,7 +297,7 @@ describe('the pack of a gate', () => {
 
   it('names the scenarios that it lacks', async () => {
     const textOf = async (all: Record<string, string>) => render(await verify(packed(all), null), false);
-    expect(await textOf(gateOf({}))).toMatch(/^PARTIAL: .* missing: p2p-start, .* restarts, power-loss, /m);
+    expect(await textOf(gateOf({}))).toMatch(/^PARTIAL: .* missing: p2p-start, .* restarts, .* power-loss, /m);
     expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
   });
 
