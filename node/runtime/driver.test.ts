@@ -4,6 +4,7 @@ import { MemoryStorage, newMemoryDisk } from '../../test/support/memory-storage.
 import type { Clock, BatchWriter, RecordBatch, Lung, LungEffect, Storage } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';
+import type { ReachFailpoint } from '../protocol/failpoints.ts';
 import type { Digest } from '../protocol/ids.ts';
 import { ackStatement } from '../protocol/state/acknowledgement.ts';
 import { decodeMetadata, encodeMetadata } from '../protocol/state/metadata.ts';
@@ -52,6 +53,16 @@ describe('the driver', () => {
     store.finish();
     await store.asked(2);
     expect(driver.backlogBytes).toBe(0);
+  });
+
+  it('passes the failpoints of a write and of a purge, each on its side of the flush', async () => {
+    const reached: string[] = [];
+    const { store } = await collecting(async (point) => void reached.push(point));
+    const ofWrite = ['before-flush', 'after-flush', 'before-acknowledgement', 'after-acknowledgement'];
+    expect(reached).toEqual([...ofWrite, ...ofWrite, 'before-purge']);
+    store.finish();
+    await turn();
+    expect(reached.at(-1)).toBe('after-purge');
   });
 
   it('collects further tombstones only when the last ones are durable', async () => {
@@ -749,9 +760,9 @@ class HeldStore implements BatchWriter {
 }
 
 /** A lone node with three steps of tombstones to collect. The first step waits for the disk, in flush 3. */
-async function collecting() {
+async function collecting(failpoint?: ReachFailpoint) {
   const clock = new HandClock();
-  const { driver, store, core, time } = make({ members: 0, clock });
+  const { driver, store, core, time } = make({ members: 0, clock, failpoint });
   const { collectMax, collectEveryMs } = UPKEEP_DEFAULTS;
   const keys = Array.from({ length: 3 * collectMax }, (_, n) => `k${n}`);
   for (const [round, value] of ['1', null].entries()) {
@@ -774,6 +785,7 @@ async function collecting() {
 }
 
 interface MakeOptions {
+  readonly failpoint?: ReachFailpoint | undefined;
   readonly batchWriter?: BatchWriter;
   /** for monotonic time and timers. Default: time stands still, and `fire` runs timers */
   readonly clock?: Clock;
@@ -834,6 +846,7 @@ function make(options: MakeOptions = {}) {
       clock,
       logger: quiet,
       isWatched,
+      failpoint: options.failpoint,
       emit: () => {},
       lungs: { http: lung, p2p: lung },
       stepped: () => {

@@ -331,6 +331,7 @@ export class Driver {
       case 'timer':
         return this.#setTimer(effect.timer, effect.afterMs);
       case 'emit':
+        if (effect.event.type === 'collected') this.#groupCommit.markPurge();
         return this.#modules.emit(effect.event);
     }
   }

@@ -131,6 +131,8 @@ export class GroupCommit {
   #inFlight = 0;
   /** starts the next flush */
   #timer: { readonly reason: 'linger' | 'lazy'; readonly cancel: () => void } | null = null;
+  /** tombstones were collected since the last flush began */
+  #hasPurge = false;
   #isStopping = false;
   #failure: Error | null = null;
   #durableState: RootAndSize;
@@ -178,6 +180,11 @@ export class GroupCommit {
     group.add(effect);
     group.isUrgent ||= !isLazy || this.#isStopping || group.bytes >= this.#options.lazyBytesMax;
     this.#schedule();
+  }
+
+  /** The next flush purges tombstones, and so passes the failpoints of a purge. */
+  markPurge(): void {
+    this.#hasPurge = true;
   }
 
   /** Somebody waits for what was stepped so far. */
@@ -297,9 +304,7 @@ export class GroupCommit {
       const { failpoint } = this.#modules;
       // mutation point: store-group
       const stored =
-        failpoint === undefined
-          ? this.#store(batch)
-          : this.#storeWith(failpoint, batch, hasWriters, group.isPurge);
+        failpoint === undefined ? this.#store(batch) : this.#storeWith(failpoint, batch, hasWriters);
       // Only writers need this root. In back-to-back flushes, as during a snapshot, computing it would take longer
       // than storing the records.
       const state = hasWriters ? this.#state() : null;
@@ -354,12 +359,9 @@ export class GroupCommit {
   }
 
   /** `#store` between its failpoints. */
-  async #storeWith(
-    failpoint: ReachFailpoint,
-    batch: RecordBatch,
-    hasWriters: boolean,
-    isPurge: boolean,
-  ): Promise<boolean> {
+  async #storeWith(failpoint: ReachFailpoint, batch: RecordBatch, hasWriters: boolean): Promise<boolean> {
+    const isPurge = this.#hasPurge;
+    this.#hasPurge = false;
     if (hasWriters) await failpoint('before-flush');
     if (isPurge) await failpoint('before-purge');
     if (!(await this.#store(batch))) return false;
@@ -460,8 +462,6 @@ export class Group {
   #bytes = 0;
   /** somebody waits for it, or it is large */
   isUrgent = false;
-  /** a step has removed records without replacing them */
-  isPurge = false;
   /** in the order of the steps */
   held: HeldEffect[] = [];
   /** the writes with `w=` whose records are in this group; the core answers them in a later step */
@@ -478,7 +478,6 @@ export class Group {
   add({ put, remove, before, commits, sequence, wallMs, counter }: Persist): void {
     this.#meta = { sequence, wallMs, counter };
     this.#commits.push(...commits);
-    this.isPurge ||= put.length === 0 && remove.length > 0;
     for (const { serial, record, isRepair } of put) {
       this.#put.set(serial, record);
       this.#bytes += RECORD_BYTES + record.bytes.length;
