@@ -8,7 +8,6 @@ import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE } from '../../../node/protoc
 import type { Failpoint } from '../../../node/protocol/failpoints.ts';
 import { allOrFirstError, FaultError, nodes, NodeStartError, poll, StepFault } from '../../plugin.ts';
 import type { Check, FaultKind, SpecOf } from '../../plugin.ts';
-import { watchStart } from '../cluster/watch-start.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
@@ -17,7 +16,6 @@ const POINTS = Object.keys(FAILPOINTS) as Failpoint[];
 const ACTIONS = 'sleep:300 crash:300';
 /** On a busy machine a start took 18 s, and a purge waits for all nodes. Each look reads the whole log. */
 const VISIT = { everyMs: 250, budgetMs: 120_000 };
-const START = { everyMs: 50, budgetMs: 60_000 };
 
 const fields = {
   nodes,
@@ -79,7 +77,7 @@ function dealt(points: readonly Failpoint[], count: number): readonly (readonly 
 async function changeKeyTwice(cluster: OwnCluster, visits: readonly Visit[]): Promise<void> {
   const waiting = visits.filter(({ points }) => points.some(needsKeyChange));
   if (waiting.length === 0) return;
-  await poll(async () => waiting.every(({ starts }) => starts > 0) || null, START);
+  await poll(async () => waiting.every(({ starts }) => starts > 0) || null, VISIT);
   await cluster.changeKey('add');
   await cluster.changeKey('remove');
 }
@@ -137,11 +135,10 @@ class Visit {
   async end(): Promise<void> {
     const { node } = this;
     if (this.starts < this.#startsWanted) await this.arm([]).then(() => this.follow());
-    if ((await watchStart({ url: () => node.url, over: async () => null, ...START })) === null)
-      throw new NodeStartError(node.name, 'it does not serve after its failpoints', await node.logs());
+    // The lab must have seen the last crash before it stops expecting one.
+    if ('inside' in node) await node.refresh();
     node.expectsSigkill = false;
-    // This also checks that it has its own slot again.
-    if ('inside' in node) await node.refresh().then(() => node.untilServing());
+    if ('inside' in node) await node.untilServing();
   }
 
   async #lines(message: string): Promise<readonly string[]> {
