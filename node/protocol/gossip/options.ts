@@ -86,7 +86,7 @@ export interface PushesOptions extends GapOptions {
   readonly waitingBytesMax: number;
 }
 
-export const PUSHES_DEFAULTS: PushesOptions = {
+const PUSHES_DEFAULTS: PushesOptions = {
   batchBytesMax: 524_288,
   calmRecords: 30, // a guess
   recordGapMs: 15,
