@@ -4,8 +4,8 @@ import type { Json } from '../../client/index.ts';
 
 /** unique facts: each is written once and looked for on every other node */
 export const FACT_PREFIX = 'fact/';
-/** all values with a time-to-live */
-export const EXPIRY_PREFIX = 'expiry/';
+/** the keys of generated operations, and all that the watch follows */
+export const HOT_PREFIX = 'hot/';
 /** The ledger writes these. Its own checkers judge them. */
 export const LEDGER_PREFIX = 'ledger/';
 /** Entries on a page of a client's listing: so few that short listings have several pages. */

@@ -102,6 +102,7 @@ export async function readFinals(context: Context): Promise<void> {
     context,
     members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1)),
   );
+  await untilEqual(context, EQUAL_LIMIT_MS);
   await untilExpired(context);
   await untilEqual(context, EQUAL_LIMIT_MS);
   const patience = { everyMs: 250, budgetMs: EQUAL_LIMIT_MS, time, signal };

@@ -49,6 +49,7 @@ export class Watcher implements Watch {
     const known = cursor === null ? null : read(cursor);
     if (cursor === 'now') this.#begin(changes.end, null);
     else if (known !== null && known.mark === markOf(changes.life, prefix))
+      // mutation point: resume-watch
       this.#begin(known.position, known.last);
   }
 

@@ -314,6 +314,19 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'write-acks',
   },
   {
+    name: 'counts one member too few once it has forgotten one',
+    promise: 'P1',
+    edits: [
+      { point: 'dismiss-members', code: (it) => `this.hasForgotten ||= [...register.out].length > 0; ${it}` },
+      {
+        point: 'members-needed',
+        code: (it) => it.replace('.count', '.count - (this.#roster.hasForgotten ? 1 : 0)'),
+      },
+    ],
+    scenario: 'lost-disk',
+    caughtBy: 'write-acks',
+  },
+  {
     name: 'does not replicate deletes',
     promise: 'P1',
     edits: [{ point: 'admit-each', code: (it) => `${it} if (record.value === null) continue;` }],
@@ -339,6 +352,20 @@ export const MUTANTS: readonly Mutant[] = [
     promise: null,
     edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;' }],
     scenario: 'p2p-cut',
+    caughtBy: 'expiry',
+  },
+  {
+    name: 'drops the time-to-live of a write with a condition or w=',
+    promise: null,
+    edits: [
+      {
+        point: 'members-needed',
+        code: (it) => `${it}
+          if (precondition !== null || acks !== null)
+            write = { ...write, entries: write.entries.map(({ ttlMs, ...entry }) => entry) };`,
+      },
+    ],
+    scenario: 'halves',
     caughtBy: 'expiry',
   },
   {
@@ -374,6 +401,13 @@ export const MUTANTS: readonly Mutant[] = [
         code: () => 'if (seen.version === versionOf(before) || seen.version === null) return;',
       },
     ],
+    scenario: 'p2p-cut',
+    caughtBy: 'watch',
+  },
+  {
+    name: 'skips the changes that a resumed watch has missed',
+    promise: null,
+    edits: [{ point: 'resume-watch', code: () => 'this.#begin(changes.end, known.last);' }],
     scenario: 'p2p-cut',
     caughtBy: 'watch',
   },

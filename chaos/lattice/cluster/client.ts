@@ -22,6 +22,7 @@ import type { SignedRecord } from '../../../node/protocol/state/record.ts';
 import { errorMessage, jsonOrText } from '../../plugin.ts';
 
 export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | 'conflict'> {
+  readonly expires_at?: number | undefined;
   /** the winner is a delete */
   readonly deleted?: boolean;
   readonly siblings?: readonly Sibling<unknown>[];
@@ -74,7 +75,8 @@ export interface NodeClient {
 export interface HttpCalls {
   /** whether writes need a token */
   readonly hasToken: boolean;
-  watch(prefix: string, signal: AbortSignal): AsyncIterable<Change>;
+  /** @param from the cursor of an earlier watch; empty: none */
+  watch(prefix: string, from: string, signal: AbortSignal): AsyncIterable<Change>;
   /** @throws NodeUnreachableError */
   send(request: RawRequest): Promise<Answer>;
 }
@@ -158,8 +160,8 @@ export class LatticeClient implements NodeClient, HttpCalls {
     });
   }
 
-  watch(prefix: string, signal: AbortSignal): AsyncIterable<Change> {
-    return this.store().watch({ prefix, signal });
+  watch(prefix: string, from: string, signal: AbortSignal): AsyncIterable<Change> {
+    return this.store().watch({ prefix, from, signal });
   }
 
   /** The node's process is up; it may still be starting. */

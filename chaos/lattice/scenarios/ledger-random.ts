@@ -11,7 +11,13 @@ export const ledgerRandom = scheduled({
   isRandom: true,
   says: "injects random faults for --duration, under the ledger's payers",
   claims: { ledger: true },
-  settings: { clients: { facts: { writeEveryMs: 1_000, readEveryMs: 200 }, scriptEveryMs: 400 } },
+  settings: {
+    clients: {
+      facts: { writeEveryMs: 1_000, readEveryMs: 200 },
+      scriptEveryMs: 1_000,
+      operationEveryMs: 160,
+    },
+  },
   steps: (context) =>
     [...Map.groupBy(drawFaults(context, ['p2p', 'http']), ({ round }) => round).values()].flatMap(
       (drawn, i) => {

@@ -1,18 +1,21 @@
 /**
- * The lattice's clients: the set workload on every node, and the scripts in turn. They run from the steady state to the
- * end, whatever faults do. A script that hangs holds up no other. It misses its own turns, so the load falls when
- * the machine is slow.
+ * The lattice's clients: the set workload on every node, generated operations, a watch of their keys, and the scripts in
+ * turn. They run from the steady state to the end, whatever faults do. A script that hangs holds up no other. It misses
+ * its own turns, so the load falls when the machine is slow.
  */
 import { allOrFirstError } from '../../plugin.ts';
 import type { Pace } from '../settings.ts';
+import { Generator } from './generator.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
 import type { UniqueFacts } from './unique-facts.ts';
+import { WATCH_PREFIX, Watcher } from './watch.ts';
+
 import { Loops } from '../loops.ts';
 import type { ClientModules } from '../loops.ts';
 
-/** At the default pace, each of these keys is used ten seconds after it was written. */
-const AGED_KEYS = 12;
+/** The least time between two turns of the watch. */
+const WATCH_EVERY_MS = 500;
 const WARM_UP = { tries: 50, budgetMs: 20_000, pauseMs: 50 };
 
 export class StoreClients {
@@ -23,7 +26,8 @@ export class StoreClients {
   readonly #stopping = new AbortController();
   /** by script */
   readonly #running = new Map<string, Promise<unknown>>();
-  readonly #aged: string[] = [];
+  readonly #generator: Generator;
+  readonly #watcher: Watcher;
   #runs = 0;
 
   constructor(modules: ClientModules, facts: UniqueFacts, options: Pace) {
@@ -31,6 +35,8 @@ export class StoreClients {
     this.#facts = facts;
     this.#options = options;
     this.#loops = new Loops(modules.time);
+    this.#generator = new Generator(modules);
+    this.#watcher = new Watcher(modules, this.#generator);
   }
 
   /**
@@ -39,16 +45,17 @@ export class StoreClients {
    */
   async start(): Promise<void> {
     const { members } = this.#modules;
-    const { scriptEveryMs, bulk } = this.#options;
+    const { scriptEveryMs, operationEveryMs, bulk } = this.#options;
     const scripts = Object.entries(SCRIPTS);
     this.#facts.start();
-    await this.#warmUp('aged/', async (run) => {
-      const keys = Array.from({ length: AGED_KEYS }, (_, i) => run.key(String(i)));
-      if ((await run.batch(run.here, keys)) === 'fail') throw new Abandoned();
-      this.#aged.push(...keys);
-    });
-    await Promise.all(scripts.map(([prefix, script]) => this.#warmUp(prefix, script)));
+    this.#loops.every(operationEveryMs, 0, async () => this.#generator.step());
+    const watch = (run: Session): Promise<void> => this.#watcher.turn(run);
+    await Promise.all([
+      ...scripts.map(([prefix, script]) => this.#warmUp(prefix, script)),
+      this.#warmUp(WATCH_PREFIX, watch),
+    ]);
 
+    this.#loops.every(WATCH_EVERY_MS, 0, async () => void (await this.#run(WATCH_PREFIX, watch, false)));
     let turn = 0;
     this.#loops.every(scriptEveryMs, 0, async () => {
       const next = scripts[turn++ % scripts.length];
@@ -70,7 +77,12 @@ export class StoreClients {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await Promise.all([this.#loops.stop(), this.#facts.stopWriting()]);
-    await allOrFirstError([...this.#running.values()]);
+    await allOrFirstError([...this.#running.values(), this.#generator.stop()]);
+  }
+
+  /** Call it when the state no longer changes. */
+  readFinal(): Promise<void> {
+    return this.#watcher.finish();
   }
 
   async #warmUp(prefix: string, script: (run: Session) => Promise<void>): Promise<void> {
@@ -88,7 +100,7 @@ export class StoreClients {
     const prefix = `${name}${(this.#runs += 1)}/`;
     const signal = AbortSignal.any([this.#stopping.signal, this.#modules.signal]);
     try {
-      await script(new Session(this.#modules, { prefix, isHurried, aged: this.#aged, signal }));
+      await script(new Session(this.#modules, { prefix, isHurried, signal }));
       return true;
     } catch (error) {
       if (error instanceof Abandoned) return false;

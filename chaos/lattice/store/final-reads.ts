@@ -9,7 +9,7 @@ import type { SignedRecord } from '../../../node/protocol/state/record.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { NodeClient } from '../cluster/client.ts';
 import { jsonOrText, poll } from '../../plugin.ts';
-import { EXPIRY_PREFIX, labelOf } from '../keys.ts';
+import { labelOf } from '../keys.ts';
 import type { Member } from '../member.ts';
 import { foundOf } from './recorder.ts';
 import type { ClientModules } from '../loops.ts';
@@ -18,21 +18,20 @@ import type { FinalEntry } from '../observations.ts';
 
 const PAGE = 1_000;
 /** Longer than the model lets a value outlive its time. */
-const EXPIRY_WAIT = { everyMs: 100, budgetMs: 15_000 };
+const EXPIRY_WAIT = { everyMs: 400, budgetMs: 15_000 };
 /** A value with a longer time-to-live is meant to outlive the run. */
 const SOON_MS = 60_000;
 /** The purge of tombstones changes the root every ten seconds. */
 const TRIES = 5;
 
-/** Waits until the values with a short time-to-live are gone on one node. If they stay, the model reports them. */
+/**
+ * Waits until the values with a short time-to-live are gone on one node. If they stay, the model reports them. A listing
+ * would miss those that have lost a conflict.
+ */
 export async function untilExpired({ members: [member], time, signal }: ClientModules): Promise<void> {
-  const store = member?.client.store({ pageSize: PAGE });
   const areGone = async (): Promise<true | null> => {
-    for await (const { expires_at: expiresAt = Infinity, timestamp } of store?.list({
-      prefix: EXPIRY_PREFIX,
-    }) ?? [])
-      if (expiresAt - timestamp < SOON_MS) return null;
-    return true;
+    const { records = [] } = (await member?.client.backup()) ?? {};
+    return records.every(({ expiresAt = Infinity, stamp }) => expiresAt - stamp.wallMs >= SOON_MS) || null;
   };
   await poll(() => areGone().catch(unanswered), { ...EXPIRY_WAIT, time, signal });
 }
@@ -93,7 +92,7 @@ function recordOf(record: SignedRecord): FinalEntry['records'][number] {
   return { id, value: label, ...((expiresAt !== undefined || isExpiry(record)) && { expiry: true }) };
 }
 
-function unanswered(error: unknown): null {
+export function unanswered(error: unknown): null {
   if (error instanceof LatticeError || error instanceof NodeUnreachableError) return null;
   throw error;
 }

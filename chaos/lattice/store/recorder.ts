@@ -1,22 +1,24 @@
 /** Performs operations with the public client, and records each one when it starts and when its outcome is known. */
 import { LatticeError, UnknownOutcomeError } from '../../../client/index.ts';
-import type { PutOptions } from '../../../client/index.ts';
+import type { PutOptions, Range } from '../../../client/index.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { FoundEntry, Store } from '../cluster/client.ts';
 import type { CallType, History } from '../../plugin.ts';
 import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
 import type { Member } from '../member.ts';
 import { STORE } from './calls.ts';
-import type { Found, Tries } from './calls.ts';
+import type { Acks, Found, Tries } from './calls.ts';
 
 export interface WriteOptions {
   readonly ttlMs?: number;
-  readonly w?: 'majority' | 'all';
+  readonly w?: Acks;
   /** write only over this earlier write; null: only if the key has no value */
   readonly over?: Written | null;
 }
 
-export interface BatchOptions extends Pick<WriteOptions, 'w'> {
+export interface BatchOptions extends Pick<WriteOptions, 'ttlMs' | 'w'> {
+  /** the ending of its labels, which stands for the size of the values */
+  readonly size?: string;
   /** keys that it deletes too */
   readonly deleted?: readonly string[];
 }
@@ -88,15 +90,16 @@ export class Recorder {
     );
   }
 
-  batch(member: Member, keys: readonly string[], { deleted = [], ...options }: BatchOptions = {}) {
+  batch(member: Member, keys: readonly string[], { deleted = [], size = '', ...options }: BatchOptions = {}) {
     const entries = [
-      ...keys.map((key) => [key, this.label()] as const),
+      ...keys.map((key) => [key, this.label() + size] as const),
       ...deleted.map((key) => [key, null] as const),
     ];
+    const ttl = options.ttlMs === undefined ? {} : { ttl_ms: options.ttlMs };
     return this.call(member, STORE.batch, { entries, ...options }, async ({ store }) => {
       const { acks } = await store.batch(
         entries.map(([key, label]) =>
-          label === null ? { key, delete: true } : { key, value: valueOf(label) },
+          label === null ? { key, delete: true } : { key, value: valueOf(label), ...ttl },
         ),
         sent(options),
       );
@@ -104,7 +107,7 @@ export class Recorder {
     });
   }
 
-  /** @param keys all that were written under the prefix */
+  /** @param keys all that may have been written under the prefix */
   deletePrefix(member: Member, prefix: string, keys: readonly string[]) {
     const entries = keys.map((key) => [key, null] as const);
     return this.call(member, STORE.batch, { entries, prefix }, async ({ store }) => {
@@ -117,6 +120,25 @@ export class Recorder {
     return this.call(member, STORE.read, { key }, async ({ store }) => ({
       found: foundOf(await store.get(key)),
     }));
+  }
+
+  /** @param keys all that may have been written in the range, in the order in which it lists them */
+  list(member: Member, range: Range, keys: readonly string[]) {
+    return this.call(member, STORE.list, { keys }, async ({ store }) => {
+      const listed: [string, Found][] = [];
+      // One entry too many shows the fault, and a listing that never ends must not hang the lab.
+      for await (const entry of store.list(range))
+        if (listed.push([entry.key, foundOf(entry)]) > keys.length) break;
+      return { listed };
+    });
+  }
+
+  prove(member: Member, key: string) {
+    return this.call(member, STORE.prove, { key }, async () => {
+      const { entry, proof } = await member.client.prove(key);
+      const { peer_id: signer } = await member.client.status();
+      return { found: foundOf(entry), proof, signer };
+    });
   }
 
   /** Records one call of any type. @param act makes it, and returns its output */
@@ -160,6 +182,7 @@ export function foundOf(entry: FoundEntry | null): Found {
   return {
     values: records.map(({ deleted, value }) => (deleted ? null : labelOf(value))),
     conflict: entry.conflict,
+    ...(entry.deleted !== true && { expires: entry.expires_at !== undefined }),
   };
 }
 

@@ -3,9 +3,9 @@
  * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
  */
 import { allOrFirstError, shuffled } from '../../plugin.ts';
-import type { CallType } from '../../plugin.ts';
+import type { Range } from '../../../client/index.ts';
 import type { Member } from '../member.ts';
-import type { BatchOptions, Client, NotDone, WriteOptions, Written } from './recorder.ts';
+import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
 import type { ClientModules } from '../loops.ts';
 
 /** Ends a run early. The checkers judge what it has done so far. */
@@ -16,8 +16,6 @@ export interface SessionOptions {
   readonly prefix: string;
   /** leaves out all pauses */
   readonly isHurried: boolean;
-  /** keys that have had a value for a while, and that no run uses; the oldest first */
-  readonly aged: string[];
   /** aborted when the clients stop */
   readonly signal: AbortSignal;
 }
@@ -30,17 +28,17 @@ export class Session {
   readonly modules: ClientModules;
   readonly prefix: string;
   readonly signal: AbortSignal;
+  readonly isHurried: boolean;
   /** running nodes in a random order */
   readonly nodes: readonly Member[];
   /** two of them; the same if only one runs */
   readonly here: Member;
   readonly there: Member;
-  readonly #options: SessionOptions;
 
   /** @throws Abandoned if no node runs */
   constructor(modules: ClientModules, options: SessionOptions) {
     this.modules = modules;
-    this.#options = options;
+    this.isHurried = options.isHurried;
     this.prefix = options.prefix;
     this.signal = options.signal;
     const running = modules.members.filter(({ node }) => node.state === 'running');
@@ -55,22 +53,15 @@ export class Session {
     return this.prefix + name;
   }
 
-  /** A key that was written long enough ago to be on both sides of a partition. A new key takes its place. */
-  async agedKey(): Promise<string> {
-    await this.put(this.here, this.key('aged'));
-    this.#options.aged.push(this.key('aged'));
-    return this.#options.aged.shift() ?? this.key('aged');
-  }
-
   /** A write that the run cannot do without. */
-  async put(member: Member, key: string, options?: WriteOptions, label?: string): Promise<Written> {
-    const written = await this.tryPut(member, key, options, label);
+  async put(member: Member, key: string, options?: WriteOptions): Promise<Written> {
+    const written = await this.tryPut(member, key, options);
     if (written === 'fail') throw new Abandoned();
     return written;
   }
 
-  tryPut(member: Member, key: string, options?: WriteOptions, label?: string): Promise<Written | 'fail'> {
-    return this.#write(member, () => this.modules.recorder.put(member, key, options, label));
+  tryPut(member: Member, key: string, options?: WriteOptions): Promise<Written | 'fail'> {
+    return this.#write(member, () => this.modules.recorder.put(member, key, options));
   }
 
   delete(member: Member, key: string, options?: WriteOptions) {
@@ -89,21 +80,19 @@ export class Session {
     return this.#read(member, () => this.modules.recorder.get(member, key));
   }
 
-  /** Any other call. The run ends unless it succeeds. */
-  call<Input, Output extends object>(
-    member: Member,
-    type: CallType<Input, Output, unknown>,
-    input: NoInfer<Input>,
-    act: (client: Client) => Promise<NoInfer<Output>>,
-  ): Promise<Output> {
-    return this.#read(member, () => this.modules.recorder.call(member, type, input, act));
+  list(member: Member, range: Range, keys: readonly string[]) {
+    return this.#read(member, () => this.modules.recorder.list(member, range, keys));
+  }
+
+  prove(member: Member, key: string) {
+    return this.#read(member, () => this.modules.recorder.prove(member, key));
   }
 
   /** @param ms default: up to a second, so that faults come between the steps of a run */
   async pause(ms = 1_000 * this.modules.random()): Promise<void> {
     const { time } = this.modules;
     // Virtual time does not end a wait early.
-    for (let left = this.#options.isHurried ? 0 : ms; left > 0 && !this.signal.aborted; left -= 250)
+    for (let left = this.isHurried ? 0 : ms; left > 0 && !this.signal.aborted; left -= 250)
       await time.wait(Math.min(left, 250), this.signal);
   }
 

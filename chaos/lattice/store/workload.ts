@@ -56,7 +56,11 @@ export const storeWorkload: Workload = {
         return (await member?.client.status().catch(() => null)) ?? null;
       },
       stop: () => clients.stop(),
-      readFinal: (isWhole) => (isWhole ? readFinals(context) : readLast(context)),
+      async readFinal(isWhole) {
+        if (!isWhole) return readLast(context);
+        await readFinals(context);
+        await clients.readFinal();
+      },
       // It is the first workload, and so the last to be closed.
       close: () => closeContext(context),
     };

@@ -1,6 +1,7 @@
 /** The writes of single keys that a call of the store makes. */
 import type { Call } from '../../plugin.ts';
 import { STORE } from './calls.ts';
+import type { Acks } from './calls.ts';
 
 /** One key of a put, a delete or a batch. */
 export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
@@ -14,7 +15,7 @@ export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
     readonly isBatch: boolean;
     readonly prefix?: string | undefined;
     readonly ttlMs?: number | undefined;
-    readonly w?: 'majority' | 'all' | undefined;
+    readonly w?: Acks | undefined;
     readonly expects?: string | null | undefined;
     readonly invalid?: string | undefined;
     readonly acks?: number | undefined;

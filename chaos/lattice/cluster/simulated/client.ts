@@ -109,7 +109,11 @@ export class SimulatedClient implements NodeClient {
       delete: (key, options?: PutOptions) => write({ key, value: null }, options),
       batch: (entries, options?: PutOptions) =>
         this.#write(
-          entries.map((one) => ({ key: one.key, value: 'value' in one ? JSON.stringify(one.value) : null })),
+          entries.map((one) => ({
+            key: one.key,
+            value: 'value' in one ? JSON.stringify(one.value) : null,
+            ...('ttl_ms' in one && { ttlMs: one.ttl_ms }),
+          })),
           options,
         ),
       deletePrefix: async (prefix) => {
@@ -170,7 +174,7 @@ export class SimulatedClient implements NodeClient {
 
   async #write(entries: readonly WriteEntry[], options: PutOptions = {}): Promise<WrittenBatch> {
     const { w, timeoutMs = TIMEOUT_MS, ifMatch, ifNoneMatch } = options;
-    const acks = w === 'majority' || w === 'all' ? ({ need: w, timeoutMs } as const) : null;
+    const acks = w === 'majority' || w === 'all' || typeof w === 'number' ? { need: w, timeoutMs } : null;
     const condition = ifMatch !== undefined ? { ifMatch: [ifMatch] } : ifNoneMatch === '*' ? ANY_VALUE : null;
     if (!this.#host.isUp) throw new LatticeError(`${this.#name} is down`, 0);
     // Until then, the node does not know how many members there are.
@@ -216,24 +220,22 @@ function entryOf(state: StateView, key: string): Listed | null {
   const [winner, ...siblings] = contenders(state.live(key));
   const version = state.versionOf(key);
   if (winner === undefined || version === null) return null;
-  const { expiresAt } = winner;
-  const expiry = expiresAt === undefined ? {} : { expires_at: expiresAt };
   return {
     key,
     ...shownOf(winner),
-    ...expiry,
     version,
     conflict: siblings.length > 0,
     siblings: siblings.map(shownOf),
   };
 }
 
-function shownOf({ value, id, dot, stamp }: SignedRecord) {
+function shownOf({ value, id, dot, stamp, expiresAt }: SignedRecord) {
   return {
     value: JSON.parse(value ?? 'null') as Json,
     deleted: value === null,
     version: id,
     author: dot.author,
     timestamp: stamp.wallMs,
+    ...(expiresAt !== undefined && { expires_at: expiresAt }),
   };
 }

@@ -7,7 +7,8 @@
  * - A node *may* know any write that began early enough, unless a proven fault has kept it away.
  *
  * A read is right if it shows only values that were written and not surely replaced, and if every value that its node
- * surely knows is shown, or may have been replaced or have expired. In the end, all nodes know what any node knew.
+ * surely knows is shown, or may have been replaced or have expired. In the end, all nodes know what any node knew
+ * until the next recovery.
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/model
  */
@@ -26,6 +27,8 @@ export interface Read extends Moment {
   readonly via: 'get' | 'list' | 'watch' | 'final';
   /** labels; empty: the key has no value */
   readonly values: readonly string[];
+  /** whether the first value is shown with a time of expiry; absent: unknown */
+  readonly expires?: boolean | undefined;
 }
 
 /** The node had the write at this moment. */
@@ -39,6 +42,10 @@ export type Anomaly =
   | { readonly kind: 'invented'; readonly value: string }
   /** the value of a write that was refused */
   | { readonly kind: 'refused'; readonly write: Write }
+  /** it is shown with a time of expiry that it was not given, or without the one that it was given */
+  | { readonly kind: 'misdated'; readonly write: Write }
+  /** it is shown long after its time-to-live */
+  | { readonly kind: 'overdue'; readonly write: Write }
   /** `evidence` is of the write that has replaced it */
   | { readonly kind: 'stale'; readonly value: string; readonly evidence: Evidence }
   /** `isConflict`: a concurrent write is shown instead */
@@ -46,8 +53,8 @@ export type Anomaly =
 
 /** Nodes read the wall clock, and the lab a monotonic one. */
 const CLOCK_ERROR_MS = 50;
-/** Members remember each other's clocks for a while. */
-export const CLOCK_AFTERMATH_MS = 10_000;
+/** Each member has had its turn to end a value by then (ADR 59). Only time without faults counts. */
+const EXPIRY_LIMIT_MS = 10_000;
 
 export class KeyModel {
   // A long run has 100,000 keys. `push` would reserve 16 more places in each of their arrays.
@@ -65,14 +72,13 @@ export class KeyModel {
 
   /** Judges a read, and learns from it. Reads come in the order of their ends. @returns null if it is right */
   read(read: Read, faults: Faults): Anomaly | null {
-    const anomaly = this.explain(read, faults);
+    const anomaly = this.explain(read, faults) ?? this.#judgeExpiry(read, faults);
     if (anomaly !== null || read.via === 'final') return anomaly;
     for (const write of this.#shownIn(read)) this.saw(write, read);
     // Only this delete can have removed the value, so the node has the delete.
     const [ender, ...others] = this.#begunBy(read).filter((write) => write.value === null || hasTtl(write));
-    const hadValue = this.knownAt(read, faults).some(({ write }) => write.value !== null);
-    if (read.values.length === 0 && hadValue && ender?.value === null && others.length === 0)
-      this.saw(ender, read);
+    if (read.values.length > 0 || ender?.value !== null || others.length > 0) return null;
+    if (this.knownAt(read, faults).some(({ write }) => write.value !== null)) this.saw(ender, read);
     return null;
   }
 
@@ -93,25 +99,16 @@ export class KeyModel {
       if (evidence !== undefined) return { kind: 'stale', value: write.value ?? '', evidence };
     }
 
-    const mayHaveExpired = (write: Write): boolean =>
-      hasTtl(write) &&
-      (write.invokedAt + (write.call.ttlMs ?? 0) - CLOCK_ERROR_MS <= read.endedAt ||
-        faults.hasWrongClock(write.invokedAt - CLOCK_AFTERMATH_MS, read.endedAt));
     const enders = begun.filter(
-      (write) => shown.includes(write) || write.value === null || mayHaveExpired(write),
+      (write) => shown.includes(write) || write.value === null || mayHaveExpired(write, read, faults),
     );
-    // A concurrent delete that wins hides all values. A watch sees only the winner.
+    // A watch sees only the winner. The final read has all records.
     const isHidden = (write: Write): boolean =>
-      shown.length > 0
-        ? read.via === 'watch'
-        : read.via !== 'final' &&
-          begun.some(
-            (one) => one.value === null && !(isOneRecord(one) && this.replacedBy(write, faults).has(one)),
-          );
+      shown.length > 0 ? read.via === 'watch' : read.via !== 'final' && this.#mayHide(begun, write, faults);
     for (const evidence of known) {
       const { write } = evidence;
       if (write.value === null || shown.includes(write) || replacerOf(write) !== undefined) continue;
-      if (mayHaveExpired(write) || isHidden(write)) continue;
+      if (mayHaveExpired(write, read, faults) || isHidden(write)) continue;
       if (enders.some((ender) => this.mayReplace(ender, write, faults))) continue;
       return {
         kind: 'missing',
@@ -124,28 +121,18 @@ export class KeyModel {
 
   /** What the node surely knows. Its own answers come first. */
   knownAt({ node, invokedAt, endedAt }: Moment, faults: Faults): readonly Evidence[] {
-    const own = this.#evidence().filter(
-      (one) =>
-        one.node === node &&
-        one.endedAt <= invokedAt &&
-        !faults.mayForget(node, one.invokedAt, one.endedAt, endedAt),
+    const own = this.#evidence().filter((one) => one.node === node);
+    const promised = this.#promised().filter(({ write }) => faults.isOnAll(write));
+    return [...own, ...promised].filter(
+      (one) => one.endedAt <= invokedAt && !faults.mayForget(node, one.invokedAt, one.endedAt, endedAt),
     );
-    const promised = this.#promised().filter(
-      (one) =>
-        faults.isOnAll(one.write) &&
-        one.endedAt <= invokedAt &&
-        faults.destroyedCount(-Infinity, endedAt) === 0,
-    );
-    return [...own, ...promised];
   }
 
   /** What some node surely knows in the end. */
   surviving(faults: Faults): readonly Evidence[] {
     return [
-      ...this.#evidence().filter((one) => !faults.mayForget(one.node, one.invokedAt, one.endedAt, Infinity)),
-      ...this.#promised().filter(
-        ({ write }) => faults.destroyedCount(write.invokedAt, Infinity) < faults.needOf(write),
-      ),
+      ...this.#evidence().filter((one) => !faults.mayLose(one)),
+      ...this.#promised().filter(({ write }) => !faults.mayLoseCopies(write)),
     ];
   }
 
@@ -157,19 +144,43 @@ export class KeyModel {
     if (kept !== undefined) return kept;
     const replaced = new Set<Write>();
     this.#replaced.set(write, replaced);
-    for (const { write: old } of this.knownAt(write, faults))
-      for (const one of [old, ...this.replacedBy(old, faults)]) if (one !== write) replaced.add(one);
+    // A delete by prefix skips a key whose values are hidden.
+    const hiders = write.call.prefix === undefined ? [] : this.#begunBy(write).filter((one) => one !== write);
+    for (const old of new Set(this.knownAt(write, faults).map((one) => one.write)))
+      for (const one of [old, ...this.replacedBy(old, faults)])
+        if (one !== write && (one.value === null || !this.#mayHide(hiders, one, faults))) replaced.add(one);
     return replaced;
   }
 
   mayReplace(later: Write, earlier: Write, faults: Faults): boolean {
     if (later === earlier || later.endedAt < earlier.invokedAt) return false;
-    // It has found the key without a value, and nothing removes a value of this key.
-    if (later.call.expects === null && !this.writes.some((one) => one.value === null || hasTtl(one)))
+    // It has found the key without a value, and nothing had removed a value of this key.
+    const removes = (one: Write): boolean => one.value === null || hasTtl(one);
+    if (later.call.expects === null && !this.#begunBy(later).some((one) => one !== later && removes(one)))
       return false;
     // It has found the value that the other one replaces.
     if (typeof later.call.expects === 'string' && later.call.expects === earlier.call.expects) return false;
     return faults.reachOf(earlier, later.endedAt).has(later.node);
+  }
+
+  /** A concurrent delete that wins hides all values. */
+  #mayHide(begun: readonly Write[], write: Write, faults: Faults): boolean {
+    return begun.some(
+      (one) => one.value === null && !(isOneRecord(one) && this.replacedBy(write, faults).has(one)),
+    );
+  }
+
+  #judgeExpiry(read: Read, faults: Faults): Anomaly | null {
+    for (const write of this.#shownIn(read)) {
+      if (write.value === read.values[0] && read.expires === !hasTtl(write))
+        return { kind: 'misdated', write };
+      if (!hasTtl(write)) continue;
+      const dueAt = write.endedAt + (write.call.ttlMs ?? 0);
+      const latestAt = dueAt + faults.clockErrorMs(write.invokedAt, dueAt);
+      if (faults.calmMs(read.node, latestAt, read.invokedAt) > EXPIRY_LIMIT_MS)
+        return { kind: 'overdue', write };
+    }
+    return null;
   }
 
   #begunBy({ endedAt }: Moment): readonly Write[] {
@@ -198,8 +209,14 @@ function evidenceOf(write: Write): Evidence {
   return { write, node: write.node, invokedAt: write.invokedAt, endedAt: write.endedAt };
 }
 
-export function hasTtl({ call }: Write): boolean {
-  return call.ttlMs !== undefined;
+export function hasTtl({ value, call }: Write): boolean {
+  return value !== null && call.ttlMs !== undefined;
+}
+
+export function mayHaveExpired(write: Write, { endedAt }: Moment, faults: Faults): boolean {
+  if (!hasTtl(write)) return false;
+  const errorMs = CLOCK_ERROR_MS + faults.clockErrorMs(write.invokedAt, endedAt);
+  return write.invokedAt + (write.call.ttlMs ?? 0) - errorMs <= endedAt;
 }
 
 /** A client that loses an answer tries again. So a value may be written twice, and only one of them replaced. */

@@ -46,6 +46,78 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
     (s) => (hit(s, 'backup', 'a'), hit(s, 'restore', 'a', 3_000), s.finish(END, {})),
   ],
   [
+    'no-lost-writes',
+    'a write is gone with a disk, although the cluster had recovered since',
+    (s) => (recover(s, 500), hit(s, 'wipe', 'a'), s.finish(END, {})),
+  ],
+  [
+    'no-lost-writes',
+    'a write is gone after all nodes have lost their disks in turn',
+    (s) => (s.seen('b', 100, 'k'), wipeInTurn(s), s.finish(END, {})),
+  ],
+  [
+    'write-acks',
+    'w=all waits for too few members long after a wipe',
+    (s) => (wipeInTurn(s), s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })),
+  ],
+  [
+    'write-acks',
+    'a node lacks a write with w=all long after a wipe',
+    (s) => (wipeInTurn(s), s.write('a', 20_000, 'x', 2, { w: 'all' }), s.read('b', 20_100, 'x', [])),
+  ],
+  [
+    'write-acks',
+    'w=2 counts one member',
+    (s) => s.write('a', 100, 'x', 2, { w: 2 }, { type: 'ok', acks: 1 }),
+  ],
+  [
+    'conditions',
+    'two swaps of one version succeed long after a wipe',
+    (s) => (
+      wipeInTurn(s),
+      s.write('a', 20_000, 'x', 2),
+      [3, 4].forEach((value) => s.write('a', 20_100, 'x', value, { expects: '2' }))
+    ),
+  ],
+  [
+    'conditions',
+    'the present version of a key with a past is refused',
+    (s) => (s.write('a', 100, 'k', 2), s.write('a', 200, 'k', 3, { expects: '2' }, refusal(412))),
+  ],
+  [
+    'deletes',
+    'a deleted key is deleted again',
+    (s) => (s.write('a', 100, 'k', null), s.write('a', 200, 'k', null)),
+  ],
+  ['deletes', 'a delete by prefix leaves a value', (s) => (deletePrefix(s), s.read('a', 4_000, 'k', ['1']))],
+  [
+    'expiry',
+    'a value expires long before its time, after a small jump of a clock',
+    (s) => (s.write('a', 100, 'k', 2, { ttlMs: 60_000 }), jump(s), s.read('a', 5_000, 'k', [])),
+  ],
+  [
+    'expiry',
+    'a value outlives its time between faults',
+    (s) => (
+      s.write('a', 100, 'k', 2, { ttlMs: 100 }),
+      [5_000, 10_000, 15_000].forEach((at) => hit(s, 'kill', 'b', at)),
+      s.read('a', 14_000, 'k', ['2'])
+    ),
+  ],
+  [
+    'expiry',
+    'a value is shown without its time of expiry',
+    (s) => (
+      s.write('a', 100, 'k', 2, { ttlMs: 1_000 }),
+      s.call(
+        'a',
+        200,
+        { f: 'read', key: 'k' },
+        { type: 'ok', found: { values: ['2'], conflict: false, expires: false } },
+      )
+    ),
+  ],
+  [
     'write-acks',
     'w=majority is lost with one disk',
     (s) => (s.write('a', 100, 'x', 2, { w: 'majority' }), hit(s, 'wipe', 'a'), s.finish(END, {})),
@@ -224,6 +296,40 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   ],
   [
     'watch',
+    'a watch repeats old events',
+    (s) =>
+      watch(s, [
+        ['k', '1'],
+        ['x', '2'],
+        ['x', '3'],
+        ['x', '2'],
+        ['x', '3'],
+      ]),
+  ],
+  [
+    'watch',
+    'the copy of a watch is old after a restart of its node',
+    (s) => (
+      s.write('a', 100, 'k', 2),
+      hit(s, 'kill', 'a'),
+      s.call(
+        'a',
+        3_000,
+        { f: 'watch', keys: ['k'], openedAt: 500 },
+        { type: 'ok', events: [['k', '1']], liveAt: 2_900 },
+      )
+    ),
+  ],
+  [
+    'watch',
+    'a watch stays silent after the final reads',
+    (s) => (
+      s.finish(END, { k: ['1'] }),
+      s.call('a', END + 1, { f: 'watch', keys: [], openedAt: END }, refusal(0))
+    ),
+  ],
+  [
+    'watch',
     'a watch stays silent',
     (s) => s.call('a', 100, { f: 'watch', keys: ['k'], openedAt: 50 }, refusal(0)),
   ],
@@ -272,6 +378,41 @@ const RIGHT: readonly (readonly [what: string, Tell])[] = [
   [
     'a write is lost with the only disk that had it',
     (s) => (hit(s, 'wipe', 'a'), s.read('a', 3_000, 'k', []), s.finish(END, {})),
+  ],
+  [
+    'a write is lost with its disk before the recovery from the fault that kept it there',
+    (s) => (cutOff(s), hit(s, 'wipe', 'a', 1_200), recover(s, 2_300), s.finish(END, {})),
+  ],
+  [
+    'a write is lost with all disks at once',
+    (s) => (
+      recover(s, 500),
+      NODES.forEach((node) => hit(s, 'wipe', node)),
+      recover(s, 2_100),
+      s.finish(END, {})
+    ),
+  ],
+  [
+    'w=all does not wait for a wiped node before the recovery',
+    (s) => (
+      hit(s, 'wipe', 'b'),
+      s.write('a', 2_200, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 }),
+      recover(s, 2_300)
+    ),
+  ],
+  [
+    'a delete by prefix skips a value that a concurrent delete hides',
+    (s) => (
+      cutOff(s),
+      s.write('a', 1_500, 'k', 2),
+      s.write('b', 1_600, 'k', null),
+      deletePrefix(s),
+      s.finish(END, { k: [null, '2'] })
+    ),
+  ],
+  [
+    'a value expires early by the jump of a clock',
+    (s) => (s.write('a', 100, 'k', 2, { ttlMs: 20_000 }), jump(s), s.read('a', 5_000, 'k', [])),
   ],
   [
     'a restored node forgets a later delete',
@@ -342,6 +483,11 @@ describe('the model of the store', () => {
     ]);
   });
 
+  it('dates a lost write by the write, and not by the final read', () => {
+    const [result] = failed((s) => (s.write('a', 700, 'x', 2), s.finish(END, { k: ['1'] }, ['b'])));
+    expect(result?.violations.map(({ at }) => at)).toEqual([700]);
+  });
+
   it('passes only what was tried, and nothing while a node is unread', () => {
     const passed = (tell: Tell) =>
       resultsOf(tell).flatMap(({ verdict, checker }) => (verdict === 'pass' ? checker : []));
@@ -370,6 +516,26 @@ function hit(
   at = 1_000,
 ): void {
   story.fault({ kind, nodes: [node] }, at, at + 1_000, [node]);
+}
+
+function recover(story: Story, healedAt: number): void {
+  story.mark('healed', healedAt);
+  story.mark('recovered', healedAt + 100);
+}
+
+function wipeInTurn(story: Story): void {
+  for (const [i, node] of NODES.entries()) {
+    hit(story, 'wipe', node, 1_000 + 3_000 * i);
+    recover(story, 2_100 + 3_000 * i);
+  }
+}
+
+function jump(story: Story): void {
+  story.fault({ kind: 'clock', nodes: ['a'], jumpMs: 20_000, driftPpm: 0 }, 1_000, 2_000, ['a']);
+}
+
+function deletePrefix(story: Story): void {
+  story.call('a', 3_000, { f: 'batch', entries: [['k', null]], prefix: 'k' }, { type: 'ok' });
 }
 
 function cutOff(story: Story, grudges = isolate(NODES, 'a')): void {

@@ -49,7 +49,7 @@ export const PROPERTIES = {
     promises: [],
     needs: ['pages'],
   },
-  watch: { claim: 'a watch has every change of its node', promises: [], needs: ['event'] },
+  watch: { claim: 'a watch has every change of its node', promises: [], needs: ['event', 'resumed'] },
 } as const satisfies Record<
   string,
   { claim: string; promises: readonly PromiseId[]; needs: readonly Situation[] }
@@ -73,5 +73,6 @@ export const SITUATIONS = {
   batch: 'a read of a batch',
   'refused-batch': 'a refused batch',
   pages: 'a listing of several pages',
-  event: 'a watch of several changes',
+  event: 'a write that a watch must have',
+  resumed: 'a resumed watch',
 } as const;

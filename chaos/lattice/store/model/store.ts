@@ -12,18 +12,19 @@ import { writesOf } from '../writes.ts';
 import type { Write } from '../writes.ts';
 import { LEDGER_PREFIX, PAGE_SIZE } from '../../keys.ts';
 import { Faults } from './faults.ts';
-import { CLOCK_AFTERMATH_MS, hasTtl, isOneRecord, KeyModel } from './key.ts';
+import type { Recovery } from './faults.ts';
+import { hasTtl, isOneRecord, KeyModel, mayHaveExpired } from './key.ts';
 import type { Anomaly, Read } from './key.ts';
 import type { Property, Situation } from './properties.ts';
 import { OBSERVED } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 import { STORE } from '../calls.ts';
-import type { Found } from '../calls.ts';
+import type { Acks, Found } from '../calls.ts';
 
-/** Each member has had its turn to end a value by then (ADR 59). */
-const EXPIRY_LIMIT_MS = 10_000;
 /** The engine may report the end of a node this much later. */
 const DEATH_TOLD_MS = 5_000;
+/** A node accepts stamps that are this far ahead, and its own follow them (ADR 8). */
+const STAMP_AHEAD_MS = 60_000;
 const VIOLATIONS_MAX = 1_000;
 
 type Place = { readonly at: number; readonly node: string };
@@ -42,8 +43,10 @@ export class StoreModel {
   /** in the order of their ends */
   readonly #reads: Read[] = [];
   readonly #deaths: OpOf<typeof LAB.died>[] = [];
-  /** batches of puts */
-  readonly #batches: (readonly Write[])[] = [];
+  readonly #recoveries: Recovery[] = [];
+  #healedAt = -Infinity;
+  /** batches of puts, by their first key */
+  readonly #batches = new Map<string, readonly Write[]>();
   /** checks of whole answers, for when all faults are known */
   readonly #later: ((faults: Faults) => void)[] = [];
   /** what the node that is being read has of each key */
@@ -61,6 +64,9 @@ export class StoreModel {
     this.#wrote(writesOf(call));
     if (call !== null) this.#ended(call);
     if (LAB.died.is(op)) this.#deaths.push(op);
+    if (LAB.mark.is(op) && op.value === 'healed') this.#healedAt = op.time;
+    if (LAB.mark.is(op) && op.value === 'recovered')
+      this.#recoveries.push({ healedAt: this.#healedAt, at: op.time });
     if (OBSERVED.seen.is(op)) {
       const model = this.#keys.get(op.value);
       for (const write of model?.writes ?? [])
@@ -74,7 +80,7 @@ export class StoreModel {
   /** Judges all that clients have done. Only the first call does anything. */
   judge(): Faults {
     if (this.#faults !== null) return this.#faults;
-    const faults = new Faults(this.#nodes, this.#windows.all);
+    const faults = new Faults(this.#nodes, this.#windows.all, this.#recoveries);
     this.#faults = faults;
     this.#wrote(this.#calls.close().flatMap(writesOf));
     for (const read of this.#reads.splice(0)) {
@@ -91,13 +97,14 @@ export class StoreModel {
 
   #wrote(writes: readonly Write[]): void {
     for (const write of writes) this.#modelOf(write.key).wrote(write);
-    if (writes.length > 1 && writes.every(({ value }) => value !== null)) this.#batches.push(writes);
+    if (writes.length > 1 && writes.every(({ value }) => value !== null))
+      this.#batches.set(writes[0]?.key ?? '', writes);
   }
 
   #ended(call: Call): void {
     const { node, invokedAt, endedAt } = call;
     const place = { node, at: endedAt };
-    const read = (via: Read['via'], key: string, { values, conflict }: Found): void => {
+    const read = (via: Read['via'], key: string, { values, conflict, expires }: Found): void => {
       this.#reads.push({
         node,
         invokedAt,
@@ -105,6 +112,7 @@ export class StoreModel {
         key,
         via,
         values: values.filter((value) => value !== null),
+        expires,
       });
       if (conflict !== values.length > 1)
         this.#object(
@@ -113,7 +121,11 @@ export class StoreModel {
           place,
         );
     };
-    if (STORE.watch.is(call)) this.#later.push((faults) => this.#judgeWatch(call, faults));
+    if (STORE.watch.is(call)) {
+      // The last watch follows the final reads.
+      if (this.#faults !== null) return this.#judgeWatch(call, this.#faults);
+      this.#later.push((faults) => this.#judgeWatch(call, faults));
+    }
     if ((STORE.read.is(call) || STORE.prove.is(call)) && call.outcome === 'ok')
       read('get', call.input.key, call.output.found);
     if (STORE.list.is(call) && call.outcome === 'ok') {
@@ -144,50 +156,59 @@ export class StoreModel {
     // One page shows one moment.
     if (range.length <= PAGE_SIZE)
       this.#later.push((faults) => {
-        const batch = this.#batches.find(([first]) => first?.key === range[0] && first?.node === node);
-        if (batch?.length === range.length)
-          this.#judgeBatch(batch, (key) => listed.includes(key), { node, at }, faults);
+        const batch = this.#batches.get(range[0] ?? '');
+        if (batch?.length === range.length && batch[0]?.node === node)
+          this.#judgeBatch(batch, (key) => listed.includes(key), node, faults);
       });
   }
 
-  /** Only for a batch whose keys nobody writes again. */
-  #judgeBatch(batch: readonly Write[], has: (key: string) => boolean, place: Place, faults: Faults): void {
+  /** Judges only a batch whose values nothing replaces or ends. */
+  #judgeBatch(batch: readonly Write[], has: (key: string) => boolean, node: string, faults: Faults): void {
+    if (batch.some((write) => hasTtl(write) || this.#modelOf(write.key).writes.length > 1)) return;
     const there = batch.find(({ key }) => has(key));
-    if (there === undefined || faults.mayForget(there.node, there.invokedAt, there.endedAt, Infinity)) return;
+    if (there === undefined || faults.mayLose(there)) return;
     this.#tried('batch');
     const missing = batch.find(({ key }) => !has(key));
     if (missing !== undefined)
-      this.#object(
-        'batches',
-        `${place.node} has ${there.key}, but not ${missing.key} of the same batch`,
-        place,
-      );
+      this.#object('batches', `${node} has ${there.key}, but not ${missing.key} of the same batch`, {
+        node,
+        at: there.invokedAt,
+      });
   }
 
-  /** A write that was answered before the next one was sent is an event of its own. */
+  /** Judges the single events. The copy that they add up to is judged as a read. */
   #judgeWatch(call: CallOf<typeof STORE.watch>, faults: Faults): void {
-    const [{ node, endedAt: at }, { keys, openedAt }] = [call, call.input];
-    if (faults.isDisturbed(node, openedAt, at)) return;
-    if (call.outcome !== 'ok')
-      return this.#object('watch', `a watch on ${node} never had the write of ${keys.at(-1) ?? ''}`, {
-        node,
-        at,
-      });
+    const [{ node, invokedAt, endedAt: at }, { keys, openedAt }] = [call, call.input];
+    const object = (what: string): void => this.#object('watch', `a watch on ${node} ${what}`, { node, at });
+    if (call.outcome !== 'ok') {
+      // A node that has restarted serves no watch until it has caught up.
+      if (!faults.isDisturbed(node, faults.recoveryBefore(openedAt), at)) object(call.error ?? 'failed');
+      return;
+    }
+    const { events, liveAt, isResumed } = call.output;
+    if (isResumed === true) this.#tried('resumed');
     for (const key of keys) {
-      const writes = this.#modelOf(key).writes.filter(({ outcome }) => outcome !== 'fail');
-      if (
-        !writes.every(
-          (write) => isOneRecord(write) && write.node === node && write.invokedAt >= call.output.liveAt,
-        )
-      )
-        continue;
-      const text = (values: readonly (string | null)[]): string =>
-        values.map((value) => value ?? 'delete').join(', ');
-      const wanted = text(writes.map(({ value }) => value));
-      const found = text(call.output.events.filter(([changed]) => changed === key).map(([, value]) => value));
-      if (writes.length > 0) this.#tried('event');
-      if (found !== wanted)
-        this.#object('watch', `a watch on ${node} had [${found}] for ${key}, not [${wanted}]`, { node, at });
+      const model = this.#modelOf(key);
+      const writes = model.writes.filter(({ outcome }) => outcome !== 'fail');
+      const labels = events.flatMap(([changed, label]) => (changed === key ? (label ?? []) : []));
+      const told = labels.flatMap((label) => writes.filter(({ value }) => value === label));
+      if (told.length < labels.length) object(`had a value of ${key} that nobody wrote`);
+      for (const [i, write] of told.entries())
+        if (isOneRecord(write) && told.slice(0, i).some((one) => model.replacedBy(one, faults).has(write)))
+          object(`had ${key} = ${write.value ?? ''} after its replacement`);
+      // Changes that become durable together are one event.
+      const isAlone = (write: Write): boolean =>
+        !mayHaveExpired(write, write, faults) &&
+        faults.clockErrorMs(write.invokedAt - STAMP_AHEAD_MS, write.endedAt) === 0 &&
+        writes.every(
+          (one) => one === write || one.endedAt < write.invokedAt || one.invokedAt > write.endedAt,
+        );
+      for (const write of writes) {
+        if (write.node !== node || write.invokedAt < liveAt || write.endedAt > invokedAt) continue;
+        if (write.value === null || !isOneRecord(write) || !isAlone(write)) continue;
+        this.#tried('event');
+        if (!told.includes(write)) object(`had no event for ${key} = ${write.value}`);
+      }
     }
   }
 
@@ -199,9 +220,10 @@ export class StoreModel {
     const others = model.writes.filter(
       (one) => one !== write && one.outcome !== 'fail' && one.invokedAt <= endedAt,
     );
-    const hadValue = others.some((one) => one.value !== null);
-    const mayShow = (values: readonly string[]): boolean =>
-      model.explain({ key, node, invokedAt, endedAt, via: 'get', values }, faults) === null;
+    const mayShow = (values: readonly string[], via: Read['via'] = 'get'): boolean =>
+      model.explain({ key, node, invokedAt, endedAt, via, values }, faults) === null;
+    const mayHaveValue = (): boolean =>
+      others.some((one) => one.value !== null && mayShow([one.value], 'watch'));
     const judge = (property: Property, isRight: boolean, situation?: Situation): void => {
       if (situation !== undefined) this.#tried(situation);
       if (!isRight)
@@ -224,17 +246,21 @@ export class StoreModel {
         this.#object('bad-input', `${node} answered ${status}, and no 4xx problem, to: ${invalid}`, place);
     } else if (outcome === 'ok') {
       if (call.w !== undefined) this.#judgeAcks(write, call.w, faults);
-      if (value === null && call.prefix === undefined) judge(call.isBatch ? 'batches' : 'deletes', hadValue);
+      if (value === null && call.prefix === undefined)
+        judge(call.isBatch ? 'batches' : 'deletes', mayHaveValue());
       if (expects === null) judge('conditions', mayShow([]));
       if (typeof expects === 'string') {
-        const isTaken = others.some(
-          (one) => one.outcome === 'ok' && one.node === node && one.call.expects === expects,
-        );
-        judge(
-          'conditions',
-          mayShow([expects]) && (!isTaken || faults.destroyedCount(0, Infinity) > 0),
-          'swap',
-        );
+        const hasTaken = (one: Write): boolean =>
+          one.outcome === 'ok' &&
+          one.node === node &&
+          one.call.expects === expects &&
+          !faults.mayForget(
+            node,
+            Math.min(one.invokedAt, invokedAt),
+            Infinity,
+            Math.max(one.endedAt, endedAt),
+          );
+        judge('conditions', mayShow([expects]) && !others.some(hasTaken), 'swap');
       }
       const isConcurrent = (one: Write): boolean =>
         one.outcome === 'ok' &&
@@ -247,15 +273,25 @@ export class StoreModel {
     } else if (status === 412) {
       const expected = model.knownAt(write, faults).find((one) => one.write.value === expects)?.write;
       const isAlone =
-        expected !== undefined && others.length === 1 && isOneRecord(expected) && !hasTtl(expected);
-      judge('conditions', expects === null ? hadValue : expects !== undefined && !isAlone, 'refused-swap');
+        expected !== undefined &&
+        !mayHaveExpired(expected, write, faults) &&
+        // A node gives its records from the future new versions.
+        faults.clockErrorMs(expected.invokedAt, endedAt) === 0 &&
+        others.every(
+          (one) => isOneRecord(one) && (one === expected || model.replacedBy(expected, faults).has(one)),
+        );
+      judge(
+        'conditions',
+        expects === null ? mayHaveValue() : expects !== undefined && !isAlone,
+        'refused-swap',
+      );
     }
   }
 
-  #judgeAcks(write: Write, w: 'majority' | 'all', faults: Faults): void {
+  #judgeAcks(write: Write, w: Acks, faults: Faults): void {
     const { key, node, call, invokedAt: at } = write;
     const count = Math.min(call.acks ?? 0, faults.reachOf(write, write.endedAt).size);
-    this.#tried(w);
+    if (typeof w === 'string') this.#tried(w);
     if (count < faults.needOf(write))
       this.#object(
         'write-acks',
@@ -294,28 +330,19 @@ export class StoreModel {
       const values = this.#final.get(key) ?? [];
       const read: Read = { key, node, invokedAt: at, endedAt: at, via: 'final', values };
       this.#report(read, model.read(read, faults), faults);
-      for (const write of new Set(model.surviving(faults).map((one) => one.write))) {
+      for (const write of new Set(isFirst ? model.surviving(faults).map((one) => one.write) : [])) {
+        this.#tried(write.value === null ? 'delete' : 'write');
         const isShown = write.value !== null && values.includes(write.value);
-        if (isFirst) this.#tried(write.value === null ? 'delete' : 'write');
-        if (!hasTtl(write)) continue;
-        const dueAt = write.endedAt + (write.call.ttlMs ?? 0);
-        if (isFirst && model.writes.length === 1 && isShown === at < dueAt)
+        if (
+          hasTtl(write) &&
+          model.writes.length === 1 &&
+          isShown === at < write.endedAt + (write.call.ttlMs ?? 0)
+        )
           this.#tried(isShown ? 'unexpired' : 'expired');
-        const isOverdue = at > Math.max(dueAt, faults.endedAt) + EXPIRY_LIMIT_MS;
-        if (isShown && isOverdue && !faults.hasWrongClock(write.invokedAt - CLOCK_AFTERMATH_MS, dueAt))
-          this.#object(
-            'expiry',
-            `${node} still has ${key}, ${Math.round(at - dueAt)} ms after its time-to-live`,
-            {
-              node,
-              at,
-            },
-          );
       }
     }
-    for (const batch of this.#batches)
-      if (batch.every(({ key }) => this.#modelOf(key).writes.length === 1))
-        this.#judgeBatch(batch, (key) => this.#final.has(key), { node, at }, faults);
+    for (const batch of this.#batches.values())
+      this.#judgeBatch(batch, (key) => this.#final.has(key), node, faults);
     this.#final.clear();
     this.unread.delete(node);
   }
@@ -324,7 +351,7 @@ export class StoreModel {
     if (anomaly === null) return;
     if (read.via === 'final' && 'evidence' in anomaly) this.lostKeys.add(read.key);
     const what = `${READERS[read.via]} ${read.node} ${describe(read.key, anomaly)}`;
-    this.#object(propertyOf(anomaly, read, faults), what, { node: read.node, at: read.endedAt });
+    this.#object(propertyOf(anomaly, read, faults), what, { node: read.node, at: timeOf(anomaly, read) });
   }
 
   #object(property: Property, what: string, { at, node }: Place): void {
@@ -349,6 +376,10 @@ const READERS = { get: 'a read on', list: 'a listing on', watch: 'a watch on', f
 function describe(key: string, anomaly: Anomaly): string {
   if (anomaly.kind === 'invented') return `has ${key} = ${anomaly.value}, which nobody wrote`;
   if (anomaly.kind === 'refused') return `has ${key} = ${anomaly.write.value ?? ''}, whose write was refused`;
+  if (anomaly.kind === 'overdue')
+    return `has ${key} = ${anomaly.write.value ?? ''} long after its time-to-live`;
+  if (anomaly.kind === 'misdated')
+    return `has ${key} = ${anomaly.write.value ?? ''} ${hasTtl(anomaly.write) ? 'without its' : 'with a'} time-to-live`;
   const { write, node, endedAt } = anomaly.evidence;
   const ms = Math.round(endedAt);
   if (anomaly.kind === 'missing') return `lacks ${key} = ${write.value ?? ''}, which ${node} had at ${ms} ms`;
@@ -356,9 +387,16 @@ function describe(key: string, anomaly: Anomaly): string {
   return `has ${key} = ${anomaly.value}, although ${node} had its ${successor} at ${ms} ms`;
 }
 
+/** The final reads are long after the cause, so their violations have the time of the write. */
+function timeOf(anomaly: Anomaly, read: Read): number {
+  if (read.via !== 'final' || anomaly.kind === 'invented') return read.endedAt;
+  return ('write' in anomaly ? anomaly : anomaly.evidence).write.invokedAt;
+}
+
 /** The most specific property that the anomaly breaks. */
 function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   if (anomaly.kind === 'invented') return 'no-invented-values';
+  if (anomaly.kind === 'overdue' || anomaly.kind === 'misdated') return 'expiry';
   if (anomaly.kind === 'refused') {
     const { invalid, isBatch, expects } = anomaly.write.call;
     if (invalid !== undefined) return 'bad-input';
@@ -366,6 +404,7 @@ function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   }
   const { write, isPromised, invokedAt } = anomaly.evidence;
   const isMissing = anomaly.kind === 'missing';
+  if (read.via === 'watch') return 'watch';
   if (isPromised === true) return 'write-acks';
   if (read.via !== 'final' && faults.hasRestarted(read.node, invokedAt, read.endedAt))
     return 'no-lost-writes';
@@ -374,7 +413,6 @@ function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   if (isUnresolved || (isMissing && anomaly.isConflict)) return 'conflicts-surfaced';
   if (isMissing && hasTtl(write)) return 'expiry';
   if (read.via === 'list') return 'listing';
-  if (read.via === 'watch') return 'watch';
   if (write.value === null) return 'deletes';
   return read.via === 'final' ? 'no-lost-writes' : 'monotonic-reads';
 }

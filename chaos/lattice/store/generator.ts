@@ -1,0 +1,169 @@
+/**
+ * Random operations on a few hot keys. The kind, the nodes, `w`, the condition, the time-to-live and the size are drawn
+ * independently, so every combination occurs. The generator waits for no answer and expects nothing: the model judges.
+ *
+ * Keys come in pairs, which a batch and a delete by prefix write together. After some writes a pair is retired, and only
+ * read from then on. So the model's bounds stay sharp, and the final state has keys whose last write met a fault.
+ *
+ * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/traffic
+ */
+import { allOrFirstError, oneOf } from '../../plugin.ts';
+import { HOT_PREFIX, LARGE, LARGEST } from '../keys.ts';
+import type { ClientModules } from '../loops.ts';
+import type { Member } from '../member.ts';
+import type { Acks } from './calls.ts';
+import type { Written } from './recorder.ts';
+
+/** It outlives every run. */
+export const LONG_TTL_MS = 30 * 86_400_000;
+
+const HOT_PAIRS = 3;
+/** The life of a pair is drawn between one write and this many. */
+const WRITES_MAX = 40;
+/** Open calls of one node with the same `w`. Those that wait for members hold up no others. */
+const OPEN_MAX = 2;
+
+type Weighted<T> = readonly (readonly [weight: number, choice: T])[];
+
+// prettier-ignore
+const CHOICES = {
+  kind: [[30, 'put'], [7, 'delete'], [6, 'batch'], [2, 'delete-prefix'], [38, 'get'], [12, 'list'], [5, 'prove']],
+  /** how many calls go to the key at once, each with its own node, kind and options */
+  calls: [[80, 1], [14, 2], [6, 5]],
+  w: [[60, 'none'], [18, 'majority'], [14, 'all'], [8, 'number']],
+  condition: [[70, 'none'], [17, 'latest'], [5, 'any'], [8, 'absent']],
+  ttlMs: [[78, null], [6, 300], [6, 1_000], [10, LONG_TTL_MS]],
+  size: [[90, ''], [9, LARGE], [1, LARGEST]],
+  /** whether a read goes to a pair of any age */
+  isOld: [[85, false], [15, true]],
+} as const satisfies Record<string, Weighted<unknown>>;
+
+interface Pair {
+  readonly number: number;
+  writesLeft: number;
+  /** the acknowledged puts, which conditions name */
+  readonly puts: (Written & { readonly key: string })[];
+}
+
+export class Generator {
+  readonly #modules: ClientModules;
+  readonly #hot: Pair[];
+  /** with their node and `w` */
+  readonly #open = new Map<Promise<unknown>, string>();
+  #pairs = 0;
+
+  constructor(modules: ClientModules) {
+    this.#modules = modules;
+    this.#hot = Array.from({ length: HOT_PAIRS }, () => this.#newPair());
+  }
+
+  get hotKeys(): readonly string[] {
+    return this.#hot.flatMap(({ number }) => keysOf(number));
+  }
+
+  /** Starts the next calls. */
+  step(): void {
+    const { members, random } = this.#modules;
+    const running = members.filter(({ node }) => node.state === 'running');
+    const pair = oneOf(this.#hot, random);
+    const side = random() < 0.5 ? 0 : 1;
+    for (let left = running.length === 0 ? 0 : this.#draw(CHOICES.calls); left > 0; left -= 1) {
+      const member = oneOf(running, random);
+      const kind = this.#draw(CHOICES.kind);
+      const w = kind === 'put' || kind === 'delete' || kind === 'batch' ? this.#drawAcks() : undefined;
+      const queue = `${member.node.name} ${w}`;
+      if ([...this.#open.values()].filter((one) => one === queue).length >= OPEN_MAX) continue;
+      const isRead = kind === 'get' || kind === 'list' || kind === 'prove';
+      const call = isRead ? this.#read(kind, member, pair, side) : this.#write(kind, member, pair, side, w);
+      this.#open.set(call, queue);
+      // A call that has met a bug of the lab stays, so that `stop` throws its error.
+      call.then(() => this.#open.delete(call)).catch(() => undefined);
+    }
+    if (pair.writesLeft <= 0) this.#hot[this.#hot.indexOf(pair)] = this.#newPair();
+  }
+
+  /** Resolves when every call has its outcome. */
+  async stop(): Promise<void> {
+    await allOrFirstError([...this.#open.keys()]);
+  }
+
+  #read(kind: 'get' | 'list' | 'prove', member: Member, pair: Pair, side: 0 | 1): Promise<unknown> {
+    const { recorder, random } = this.#modules;
+    const number = this.#draw(CHOICES.isOld) ? Math.floor(random() * this.#pairs) : pair.number;
+    if (kind !== 'list') return recorder[kind](member, keysOf(number)[side]);
+    const keys = [...keysOf(number), ...keysOf(number + 1)];
+    const range = { start: prefixOf(number), end: prefixOf(number + 2), reverse: random() < 0.5 };
+    return recorder.list(member, range, range.reverse ? keys.toReversed() : keys);
+  }
+
+  async #write(
+    kind: 'put' | 'delete' | 'batch' | 'delete-prefix',
+    member: Member,
+    pair: Pair,
+    side: 0 | 1,
+    w: Acks | undefined,
+  ): Promise<unknown> {
+    const { recorder, random } = this.#modules;
+    const keys = keysOf(pair.number);
+    const key = keys[side];
+    const [ttlMs, size] = [this.#draw(CHOICES.ttlMs), this.#draw(CHOICES.size)];
+    const [acks, ttl] = [w === undefined ? {} : { w }, ttlMs === null ? {} : { ttlMs }];
+    const condition = this.#drawCondition(pair.puts.filter((one) => one.key === key));
+    pair.writesLeft -= 1;
+    switch (kind) {
+      case 'put': {
+        const written = await recorder.put(
+          member,
+          key,
+          { ...acks, ...ttl, ...condition },
+          recorder.label() + size,
+        );
+        return typeof written === 'string' || pair.puts.push({ ...written, key });
+      }
+      case 'delete':
+        return recorder.delete(member, key, { ...acks, ...condition });
+      case 'batch': {
+        const deleted = keys.filter(() => random() < 0.2);
+        const kept = keys.filter((one) => !deleted.includes(one));
+        return recorder.batch(member, kept, { ...acks, ...ttl, deleted, size });
+      }
+      case 'delete-prefix':
+        return recorder.deletePrefix(member, prefixOf(pair.number), keys);
+    }
+  }
+
+  #drawAcks(): Acks | undefined {
+    const { members, random } = this.#modules;
+    const w = this.#draw(CHOICES.w);
+    return w === 'none' ? undefined : w === 'number' ? 1 + Math.floor(random() * members.length) : w;
+  }
+
+  #drawCondition(puts: readonly Written[]): { readonly over?: Written | null } {
+    const condition = this.#draw(CHOICES.condition);
+    if (condition === 'none') return {};
+    if (condition === 'absent' || puts.length === 0) return { over: null };
+    return { over: oneOf(condition === 'latest' ? puts.slice(-1) : puts, this.#modules.random) };
+  }
+
+  #draw<Choices extends Weighted<unknown>>(choices: Choices): Choices[number][1] {
+    const lots = choices.flatMap(([weight, choice]) => Array.from({ length: weight }, () => ({ choice })));
+    return oneOf(lots, this.#modules.random).choice;
+  }
+
+  #newPair(): Pair {
+    return {
+      number: this.#pairs++,
+      writesLeft: 1 + Math.floor(this.#modules.random() * WRITES_MAX),
+      puts: [],
+    };
+  }
+}
+
+/** Sorts by number, and before the watch's own keys. */
+function prefixOf(pair: number): string {
+  return `${HOT_PREFIX}${String(pair).padStart(7, '0')}/`;
+}
+
+function keysOf(pair: number): readonly [string, string] {
+  return [`${prefixOf(pair)}a`, `${prefixOf(pair)}b`];
+}
