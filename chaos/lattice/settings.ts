@@ -10,7 +10,7 @@ const Pace = z.strictObject({
   /** on every node */
   facts: pace.default({ writeEveryMs: 400, readEveryMs: 40 }),
   /** between the starts of two scripts, in the whole cluster */
-  scriptEveryMs: everyMs.default(500),
+  scriptEveryMs: everyMs.default(600),
   /** between two generated operations, in the whole cluster */
   operationEveryMs: everyMs.default(80),
   /** batches of new keys on every node, which make the state large; absent: none */

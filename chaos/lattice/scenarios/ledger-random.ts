@@ -14,7 +14,7 @@ export const ledgerRandom = scheduled({
   settings: {
     clients: {
       facts: { writeEveryMs: 1_000, readEveryMs: 200 },
-      scriptEveryMs: 1_000,
+      scriptEveryMs: 1_200,
       operationEveryMs: 160,
     },
   },

@@ -48,19 +48,17 @@ export class Watcher {
     const { history, random } = this.#modules;
     const member = (run.isHurried || random() < STAY_SHARE ? this.#member : null) ?? run.here;
     if (member.client.http === null) return;
-    const [own, marker] = [run.key('own'), run.key('marker')];
+    const marker = run.key('marker');
     // The watch misses what happens meanwhile. A large copy makes snapshots costly, and so rarer.
     await run.pause(1_000 * random() + this.#copy.size);
-    if (run.isHurried) await run.put(member, own);
+    if (run.isHurried) await run.put(member, run.key('missed'));
     await run.reach(member);
     const openedAt = history.now();
     await this.#follow(member, async () => {
       await run.pause();
-      const keys = [...this.#generator.hotKeys, own];
+      const keys = this.#generator.hotKeys;
       // Then the model knows what the node has.
-      await run.together(
-        this.#generator.hotKeys.filter(() => random() < 0.5).map((key) => run.get(member, key)),
-      );
+      await run.together(keys.filter(() => random() < 0.5).map((key) => run.get(member, key)));
       const { invokedAt } = await run.put(member, marker);
       const hasMarker = (): boolean => this.#liveAt < Infinity && this.#copy.has(marker);
       const isOver = (): boolean => run.signal.aborted || member.node.state === 'stopped';
