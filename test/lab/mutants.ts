@@ -314,13 +314,13 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'write-acks',
   },
   {
-    name: 'counts one member too few once it has forgotten one',
+    name: 'counts one member too few for each that it has forgotten',
     promise: 'P1',
     edits: [
-      { point: 'dismiss-members', code: (it) => `this.hasForgotten ||= [...register.out].length > 0; ${it}` },
+      { point: 'dismiss-members', code: (it) => `this.forgotten = [...register.out].length; ${it}` },
       {
         point: 'members-needed',
-        code: (it) => it.replace('.count', '.count - (this.#roster.hasForgotten ? 1 : 0)'),
+        code: (it) => it.replace('.count', '.count - (this.#roster.forgotten ?? 0)'),
       },
     ],
     scenario: 'lost-disk',
