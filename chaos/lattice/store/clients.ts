@@ -1,7 +1,7 @@
 /**
- * The lattice's clients: the set workload on every node, generated operations, a watch of their keys, and the scripts in
- * turn. They run from the steady state to the end, whatever faults do. A script that hangs holds up no other. It misses
- * its own turns, so the load falls when the machine is slow.
+ * The lattice's clients: the set workload on every node, generated operations, a watch of their keys, and the scripts
+ * in turn. They run from the steady state to the end, whatever faults do. A script that hangs holds up no other. It
+ * misses its own turns, so the load falls when the machine is slow.
  */
 import { allOrFirstError } from '../../plugin.ts';
 import type { Pace } from '../settings.ts';

@@ -25,8 +25,8 @@ const SOON_MS = 60_000;
 const TRIES = 5;
 
 /**
- * Waits until the values with a short time-to-live are gone on one node. If they stay, the model reports them. A listing
- * would miss those that have lost a conflict.
+ * Waits until the values with a short time-to-live are gone on one node. If they stay, the model reports them. A
+ * listing would miss those that have lost a conflict.
  */
 export async function untilExpired({ members: [member], time, signal }: ClientModules): Promise<void> {
   const areGone = async (): Promise<true | null> => {

@@ -2,8 +2,8 @@
  * Random operations on a few hot keys. The kind, the nodes, `w`, the condition, the time-to-live and the size are drawn
  * independently, so every combination occurs. The generator waits for no answer and expects nothing: the model judges.
  *
- * Keys come in pairs, which a batch and a delete by prefix write together. After some writes a pair is retired, and only
- * read from then on. So the model's bounds stay sharp, and the final state has keys whose last write met a fault.
+ * Keys come in pairs, which a batch and a delete by prefix write together. After some writes a pair is retired, and
+ * only read from then on. So the model's bounds stay sharp, and the final state has keys whose last write met a fault.
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/traffic
  */

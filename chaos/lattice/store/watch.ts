@@ -1,9 +1,10 @@
 /**
- * One watch of the hot keys that lasts for the whole run, and the copy of them that its events add up to. In each turn it
- * resumes from its cursor, at the same node or at another one, whatever faults are in force.
+ * One watch of the hot keys that lasts for the whole run, and the copy of them that its events add up to. In each turn
+ * it resumes from its cursor, at the same node or at another one, whatever faults are in force.
  *
  * A turn ends with the write of a marker at that node. A watch has the changes in the order of the node's commits, so
- * with the marker the copy must have all that the node had shown before.
+ * with the marker the copy must have all that the node had shown before. The next turn deletes the marker before it
+ * connects, so every watch that resumes has missed something.
  */
 import { LatticeError } from '../../../client/index.ts';
 import type { Change } from '../../../client/index.ts';
@@ -31,6 +32,8 @@ export class Watcher {
   readonly #generator: Pick<Generator, 'hotKeys'>;
   #member: Member | null = null;
   #cursor = '';
+  /** those that no turn has deleted yet */
+  readonly #markers: string[] = [];
   /** labels by key: now, and as the last recorded turn left them */
   readonly #copy = new Map<string, string>();
   #recorded: ReadonlyMap<string, string> = new Map();
@@ -52,6 +55,8 @@ export class Watcher {
     // The watch misses what happens meanwhile. A large copy makes snapshots costly, and so rarer.
     await run.pause(1_000 * random() + this.#copy.size);
     if (run.isHurried) await run.put(member, run.key('missed'));
+    const old = this.#markers.splice(0);
+    for (const key of old) await run.delete(member, key);
     await run.reach(member);
     const openedAt = history.now();
     await this.#follow(member, async () => {
@@ -60,12 +65,13 @@ export class Watcher {
       // Then the model knows what the node has.
       await run.together(keys.filter(() => random() < 0.5).map((key) => run.get(member, key)));
       const { invokedAt } = await run.put(member, marker);
+      this.#markers.push(marker);
       const hasMarker = (): boolean => this.#liveAt < Infinity && this.#copy.has(marker);
       const isOver = (): boolean => run.signal.aborted || member.node.state === 'stopped';
       await poll(async () => hasMarker() || isOver() || null, WAIT);
       if (!hasMarker() && isOver()) throw new Abandoned();
       const isResumed = this.#liveAt <= openedAt;
-      if (hasMarker()) this.#record(member, keys, { openedAt, invokedAt, isResumed });
+      if (hasMarker()) this.#record(member, [...keys, ...old], { openedAt, invokedAt, isResumed });
       else this.#fail(member, openedAt, `never had the write of ${marker}`);
       if (run.isHurried && !isResumed) throw new Abandoned();
     });
