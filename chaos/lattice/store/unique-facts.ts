@@ -49,6 +49,8 @@ export class UniqueFacts {
   readonly #loops: Loops;
   /** by node: when a fault last destroyed its state */
   readonly #destroyedAt = new Map<string, number>();
+  /** by reader and writer: the oldest fact that the reader has not shown, and must */
+  readonly #awaited = new Map<string, () => Fact | undefined>();
   #count = 0;
   #isWatching = false;
   #watchers: readonly Promise<void>[] = [];
@@ -124,18 +126,26 @@ export class UniqueFacts {
       await recorder.get(member, fact.key);
   }
 
-  /** Polls one node for the facts of one writer, in their order. */
+  /**
+   * Polls one node for the facts of one writer, oldest first. An overdue fact must not hide later ones, so then it also
+   * reads the newest: a node refuses a record with a stamp from the future, but takes the next one.
+   */
   async #watch({ node, client }: Member, writer: string): Promise<void> {
     const facts = this.#factsByWriter.get(writer) ?? [];
+    const { history, time } = this.#modules;
     let next = 0;
+    this.#awaited.set(`${node.name} ${writer}`, () => facts[next]);
     while (this.#isWatching) {
-      const readable = node.state === 'running' ? await readableOf(client, facts.slice(next)) : [];
+      const unseen = facts.slice(next).filter(({ seenAt }) => !seenAt.has(node.name));
+      const [oldest] = unseen;
+      const isOverdue = oldest !== undefined && history.now() - oldest.ackedAt > OVERDUE_MS;
+      const readable = node.state === 'running' ? await readableOf(client, unseen, isOverdue) : [];
       for (const { seenAt, key } of readable)
-        seenAt.set(node.name, this.#modules.history.add(OBSERVED.seen.op(key, node.name)));
-      next += readable.length;
+        seenAt.set(node.name, history.add(OBSERVED.seen.op(key, node.name)));
+      while (facts[next]?.seenAt.has(node.name) === true) next += 1;
       if (readable.length > 0) continue;
       if (node.state === 'running' && this.#mayBeLost(facts[next])) next += 1;
-      else await this.#modules.time.wait(this.#pauseMs(facts[next]));
+      else await time.wait(this.#options.readEveryMs * (isOverdue ? OVERDUE_PAUSES : 1));
     }
   }
 
@@ -143,12 +153,7 @@ export class UniqueFacts {
     return fact?.isLocal === true && fact.invokedAt < (this.#destroyedAt.get(fact.node) ?? -Infinity);
   }
 
-  #pauseMs(unseen: Fact | undefined): number {
-    const isOverdue = unseen !== undefined && this.#modules.history.now() - unseen.ackedAt > OVERDUE_MS;
-    return this.#options.readEveryMs * (isOverdue ? OVERDUE_PAUSES : 1);
-  }
-
-  /** Resolves true when each of these is readable on all other running nodes. */
+  /** Resolves true when these, and all earlier facts of their writers, are readable on all other running nodes. */
   async allSeen(facts: readonly Fact[], budgetMs: number, signal: AbortSignal): Promise<boolean> {
     const { time } = this.#modules;
     const everywhere = async () => (facts.every((fact) => this.#unseenBy(fact).length === 0) ? true : null);
@@ -156,10 +161,11 @@ export class UniqueFacts {
   }
 
   #unseenBy(fact: Fact): readonly string[] {
+    const lacks = (name: string): boolean =>
+      !fact.seenAt.has(name) ||
+      (this.#awaited.get(`${name} ${fact.node}`)?.()?.ackedAt ?? Infinity) < fact.ackedAt;
     return this.#modules.members
-      .filter(
-        ({ node }) => node.name !== fact.node && node.state === 'running' && !fact.seenAt.has(node.name),
-      )
+      .filter(({ node }) => node.name !== fact.node && node.state === 'running' && lacks(node.name))
       .map(({ node }) => node.name);
   }
 }
@@ -185,15 +191,19 @@ function prefixOf(writer: string): string {
   return `${FACT_PREFIX}${writer}/`;
 }
 
-/** @param facts of one writer, oldest first. @returns those before the first one that this node does not show */
+/** @param facts of one writer, oldest first. @returns none, unless the node shows the oldest or, if asked, the newest */
 async function readableOf<F extends Fact>(
   client: Member['client'],
   facts: readonly F[],
+  readsNewest: boolean,
 ): Promise<readonly F[]> {
   const [first] = facts;
-  if (first === undefined || (await client.get(first.key).catch(() => null)) === null) return [];
-  if (facts.length < LISTED_MIN) return [first];
+  if (first === undefined) return [];
+  const isShown = async ({ key }: Fact) => (await client.get(key).catch(() => null)) !== null;
+  const hasFirst = await isShown(first);
+  if (hasFirst && facts.length < LISTED_MIN) return [first];
+  const newest = readsNewest && facts.length > 1 ? facts.at(-1) : undefined;
+  if (!hasFirst && (newest === undefined || !(await isShown(newest)))) return [];
   const shown = new Set(await client.keys(prefixOf(first.node), first.key).catch(() => []));
-  const missing = facts.findIndex((fact) => fact !== first && !shown.has(fact.key));
-  return missing < 0 ? facts : facts.slice(0, missing);
+  return facts.filter((fact) => (fact === first ? hasFirst : shown.has(fact.key)));
 }

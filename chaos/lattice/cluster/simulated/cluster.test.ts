@@ -30,7 +30,7 @@ async function played(name: string, seed: number) {
 }
 
 describe('a scenario in the simulated backend', () => {
-  it.each(['p2p-cut', 'halves', 'node-kill', 'forced-modes'])('passes: %s', async (name) => {
+  it.each(['p2p-cut', 'halves', 'node-kill', 'forced-modes', 'clock-jump'])('passes: %s', async (name) => {
     const { verdict, reasons } = await played(name, 3);
     expect({ verdict, reasons }).toEqual({ verdict: 'pass', reasons: [] });
   });
