@@ -15,6 +15,7 @@ import { connectionsFor, shortOfDescriptors } from './system/descriptors.ts';
 import { endProcess } from './system/end-process.ts';
 import type { Config } from './config/config.ts';
 import { ConfigError, EXIT, lineOf, messageOf, StartError } from './errors.ts';
+import { onBrokenInvariant } from './protocol/assertions.ts';
 import { changesKeys, planReload, withSecretsOf, wrongSettingsOf } from './app/reload.ts';
 import { retainTickObject, setCompilerFlags, setV8Flags } from './app/v8-flags.ts';
 
@@ -56,6 +57,7 @@ async function runNode(): Promise<void> {
   process.on('exit', () => logger.flush());
   process.on('uncaughtException', (error) => crash(logger, error));
   process.on('unhandledRejection', (error) => crash(logger, error));
+  onBrokenInvariant((error) => crash(logger, error));
   captureConsole(logger);
   logger.info('Aethel Lattice node', { tag: 'STARTUP', node: config.nodeName, env_file: config.envFile });
   const warn = (): void => {

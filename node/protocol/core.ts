@@ -5,6 +5,7 @@
  * This file only routes: it says which module gets an input, and in which order. Each module keeps its own state of
  * every member and its own options, and answers the others' questions through a few declared functions.
  */
+import { always, sometimes } from './assertions.ts';
 import type {
   Effect,
   Input,
@@ -111,6 +112,10 @@ export class Core implements ReadView {
     const isNews = changes !== null && !(isDue && changes.put.length + changes.remove.length === 0);
     this.#contact.respond(isNews);
     const effects = this.#step.end();
+    always(
+      changes !== null || input.type !== 'write' || !effects.some(acknowledgesRecords),
+      'a write is stored before it is acknowledged',
+    );
     if (changes === null) return effects;
     // mutation point: persist-first
     return [{ type: 'persist', ...changes }, ...effects];
@@ -286,6 +291,8 @@ export class Core implements ReadView {
     const { request, precondition, acks } = write;
     // mutation point: members-needed
     const need = acks === null ? 1 : needOf(acks.need, this.#roster.count);
+    always(acks?.need !== 'majority' || 2 * need > this.#roster.count, 'any two majorities overlap');
+    always(acks?.need !== 'all' || need === this.#roster.count, 'w=all waits for every member that counts');
     const entries = (): readonly WriteEntry[] => this.#expiries.dated(this.#roster.entriesOf(write));
     const result =
       this.#refusal(need, acks?.zones ?? 0) ??
@@ -299,9 +306,11 @@ export class Core implements ReadView {
   #refusal(need: number, zones: number): Refusal | null {
     if (this.isHealing) return { ok: false, reason: 'healing' };
     if (this.retirement !== null) return { ok: false, reason: 'twin', detail: this.retirement };
+    sometimes(!this.#roster.isMember, 'a node that is no member refuses a write');
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
     this.#spread(this.#clock.judgeIfSet(), 'write', null);
     const clock = this.clock();
+    sometimes(!clock.isSane, 'a node with a wrong clock refuses a write');
     // mutation point: refuse-with-bad-clock
     if (!clock.isSane) return { ok: false, reason: 'clock', detail: describeClock(clock) };
     if (zones > 0) return this.#roster.refusalOfZones(zones) ?? this.#roster.refusal(need);
@@ -368,6 +377,7 @@ export class Core implements ReadView {
     session.countArrived(records.length);
     session.heardAt = this.#step.now;
     const question = after === null ? null : session.nextAhead(after, this.#replica);
+    sometimes(question !== null, 'a page is requested while the one before it is verified');
     if (question !== null) this.#exchanges.ask(id, lung, question, purpose);
   }
 
@@ -501,4 +511,8 @@ export class Core implements ReadView {
   isOutsider(id: NodeId): boolean {
     return this.#roster.isOutsider(id);
   }
+}
+
+function acknowledgesRecords(effect: Effect): boolean {
+  return effect.type === 'reply' && effect.outcome.ok && effect.outcome.written.length > 0;
 }

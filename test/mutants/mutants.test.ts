@@ -8,6 +8,7 @@ import { MUTANTS as LAB_MUTANTS } from '../lab/mutants.ts';
 import { edited, pointsIn } from '../../chaos/lattice/byzantine/edits.ts';
 import { untrueCore } from '../../chaos/lattice/byzantine/untrue-core.ts';
 import { volume } from '../support/volume.ts';
+import { withoutAssertions } from './bugs.ts';
 import { hunt } from './hunting.ts';
 import { MUTANTS } from './mutants.ts';
 
@@ -25,6 +26,7 @@ describe('a mutation point', () => {
   );
   const edits = [
     ...MUTANTS,
+    { name: 'no assertions', ...withoutAssertions },
     { name: 'a lying member', ...untrueCore },
     ...LAB_MUTANTS.flatMap(({ name, edits: ofLab = [] }) => ofLab.map((edit) => ({ ...edit, name }))),
     ...ADVERSARIES.flatMap(({ name, weakness }) => weakness.map((edit) => ({ ...edit, name }))),

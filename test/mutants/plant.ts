@@ -6,11 +6,12 @@
  */
 import assert from 'node:assert/strict';
 import { editOnLoad } from '../../chaos/lattice/byzantine/edits.ts';
+import { withoutAssertions } from './bugs.ts';
 import { MUTANT_VARIABLE, mutantNamed } from './mutants.ts';
 
 const mutant = mutantNamed(process.env[MUTANT_VARIABLE] ?? '');
 assert(mutant !== null, `${MUTANT_VARIABLE} names no mutant`);
-const missing = editOnLoad([mutant]);
+const missing = editOnLoad([mutant, withoutAssertions]);
 
 process.on('exit', () => {
   // A module that nobody loads would let all its mutants survive.

@@ -18,6 +18,7 @@ it.each<[string, (url: string, node: NodeProcess) => unknown]>([
     (url) => expect(talk(`${url}/api/lattice/sync/switch?mode=http`, 'POST')).rejects.toThrow('fetch failed'),
   ],
   ['outside the core', (_url, node) => node.kill('SIGUSR2')],
+  ['for a broken invariant, where the error would be caught', (_url, node) => node.kill('SIGALRM')],
 ])(
   'a node that throws %s logs it and runs nothing more',
   async (_where, provoke) => {

@@ -1,9 +1,11 @@
 /**
  * A node with a planted bug. A step throws halfway when it writes the key `poison`, or forces a mode; SIGUSR2 throws
- * outside the core. If any more code runs after that, it prints SURVIVED.
+ * outside the core, and SIGALRM breaks an invariant in code that catches all errors.
+ * If any more code runs after that, it prints SURVIVED.
  */
 import { writeSync } from 'node:fs';
 import { editOnLoad } from '../../chaos/lattice/byzantine/edits.ts';
+import { always } from '../../node/protocol/assertions.ts';
 
 function plantedBug(): never {
   setImmediate(() => writeSync(2, 'SURVIVED\n'));
@@ -13,6 +15,13 @@ function plantedBug(): never {
 
 Object.assign(globalThis, { plantedBug });
 process.on('SIGUSR2', plantedBug);
+process.on('SIGALRM', () => {
+  try {
+    always(false, 'nothing is planted');
+  } catch {
+    writeSync(2, 'SURVIVED\n');
+  }
+});
 editOnLoad([
   { point: 'write-record', code: (statement) => `${statement} if (record.key === 'poison') plantedBug();` },
   {

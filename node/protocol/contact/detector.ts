@@ -8,6 +8,7 @@
  *
  * @see Hayashibara et al. 2004 for accrual detectors, which fixed heartbeat intervals do not need
  */
+import { always, sometimes } from '../assertions.ts';
 import type { LinkState, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { LocalHealth } from '../local-health.ts';
@@ -322,6 +323,8 @@ export class FailureDetector {
     const from = link.state;
     link.state = to;
     this.#reached[lung] += Number(isReaching(lung, to)) - Number(isReaching(lung, from));
+    always(this.#reached[lung] >= Number(isReaching(lung, to)), 'a lung counts every member that it reaches');
+    sometimes(from === 'suspect' && to === 'alive', 'a suspect is heard again');
     return { peer: peer.id, lung, from, to, reason };
   }
 }

@@ -6,6 +6,7 @@
  * night with everything switched off, nor a frozen process makes a member absent. Forgetting a member too late is safe;
  * forgetting it too early would let a minority answer as a majority (ADR 28).
  */
+import { always, sometimes } from '../assertions.ts';
 import type { Counting, CountingReason } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { AbsentMember } from '../read-view.ts';
@@ -84,6 +85,7 @@ export class Members {
     if (known.heardAtMs === 0 && wallMs > 0) this.#markChanged();
     this.#endSilence(known);
     known.heardAtMs = wallMs;
+    sometimes(!known.counts, 'an absent member returns');
     if (!known.counts) this.#setCounts(id, known, 'met');
   }
 
@@ -148,6 +150,10 @@ export class Members {
       if (isAbsent) this.#setCounts(id, entry, 'silent');
       else if (this.#stoppedForMs(id, entry) > this.#options.stoppedMs) this.#setCounts(id, entry, 'resting');
     }
+    always(
+      [...this.#entries.values()].filter(({ counts }) => counts).length === this.#counting,
+      'the size of the cluster is the number of members that count',
+    );
     this.#recordSilence();
   }
 
@@ -231,6 +237,15 @@ export class Members {
 
   #setCounts(id: NodeId, entry: Entry, reason: CountingReason): void {
     const counts = reason === 'met';
+    always(entry.counts !== counts, 'a member is counted once');
+    always(
+      reason !== 'silent' || this.#silentMs(entry) > this.#options.absenceMs,
+      'a silent member counts until the absence time is over',
+    );
+    sometimes(reason === 'silent', 'an absent member stops counting');
+    sometimes(reason === 'resting', 'a member that announced its shutdown stops counting');
+    sometimes(reason === 'left', 'a member leaves');
+    sometimes(reason === 'dismissed', 'a member is revoked or forgotten');
     entry.counts = counts;
     this.#counting += counts ? 1 : -1;
     this.#markChanged();

@@ -3,6 +3,7 @@
  * members acknowledge the whole batch (ADR 33). Members that gossip misses are asked directly. After a while, so are
  * members that have not acknowledged.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import type { WriteOutcome } from '../inputs-effects.ts';
 import type { SignedRecord } from '../state/record.ts';
@@ -100,6 +101,7 @@ export class Acks {
     now: number,
     patienceMs = ACK_PATIENCE_MS,
   ): void {
+    always(!this.#waiting.has(request), 'a write waits only once');
     this.#waiting.set(request, {
       need,
       zones,
@@ -135,7 +137,9 @@ export class Acks {
       if (request === undefined || waiting === undefined) continue;
       this.#unsent.delete(id);
       waiting.unsent -= 1;
+      always(waiting.unsent >= 0, "a waiting write's records are counted once when they are published");
       waiting.batches.add(number);
+      sometimes(waiting.batches.size > 1, 'a write waits for the acknowledgements of several batches');
       requests.add(request);
     }
     if (requests.size === 0) return null;
@@ -238,6 +242,10 @@ export class Acks {
       requests?.delete(request);
       if (requests?.size === 0) this.#batches.delete(number);
     }
+    always(
+      !this.isIdle || this.#batches.size + this.#unsent.size + this.#toSign.size === 0,
+      'nothing is kept for writes that no longer wait',
+    );
   }
 }
 

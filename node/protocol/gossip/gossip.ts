@@ -2,6 +2,7 @@
  * Spreads fresh records. It gossips to the members that gossip reaches, pushes over HTTP to the others, and asks
  * members for the acknowledgements that writes wait for.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { AckDemand } from '../inputs-effects.ts';
 import type { Cause, LungName, SyncMode } from '../events.ts';
 import type { NodeId } from '../ids.ts';
@@ -367,6 +368,7 @@ export class Gossip {
   ): void {
     if (answer === null) return this.failedToAcknowledge(id);
     const awaited = this.#acks.requests.awaited(id);
+    sometimes(answer.refused > 0, 'a member refuses a record that a write waits for');
     const isGiven =
       awaited === null ? answer.refused === 0 : this.#verify(id, awaited, answer.acknowledgement);
     // mutation point: check-acknowledgement
@@ -397,6 +399,8 @@ export class Gossip {
     const late = this.#acks.expire(request);
     if (late === null) return;
     const { need, have } = late;
+    always(have.size < need || late.zones > 0, 'a write that enough members have does not time out');
+    sometimes(have.size > 1, 'a write times out although another member has it');
     const zones = late.zones > 0 && { zones: { have: this.#modules.zonesOf(have), need: late.zones } };
     const outcome = { ok: false, reason: 'acks', acks: have.size, need, ...zones } as const;
     this.#modules.step.output({ type: 'reply', request, outcome });
@@ -414,6 +418,7 @@ export class Gossip {
     for (const { request, waiting } of writes) {
       step.setTimer(`acks:${request}`, null);
       const { written, have, signatures } = waiting;
+      always(have.size >= waiting.need, 'a write succeeds only when enough members have it');
       const signed = signatures && { acknowledgements: signatures.of(have) };
       step.output({ type: 'reply', request, outcome: { ok: true, written, acks: have.size, ...signed } });
     }

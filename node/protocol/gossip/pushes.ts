@@ -6,6 +6,7 @@
  * A push costs both nodes a request and the receiver a flush, whatever it carries. So a node leaves a gap between
  * two pushes while the cluster writes much, or while it is short of processor time.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Step } from '../step.ts';
@@ -60,6 +61,8 @@ export class Pushes {
       .map(([peer, lane]) => {
         const records = lane.waiting.dequeue(Math.min(this.#options.batchBytesMax, bytesMax(peer)));
         const isFull = lane.waiting.length > 0;
+        always(records.length > 0, 'a push carries a record');
+        sometimes(isFull, 'a push is full');
         lane.isUnderWay = true;
         lane.notBefore = isFull ? now : now + gapMs(this.#options, this.#recent.at(now), health.multiplier);
         return [peer, records];

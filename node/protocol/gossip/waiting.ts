@@ -2,6 +2,7 @@
  * A queue of records to be sent, oldest first, limited in number and in bytes, because one record may be two hundred
  * times as large as another. What exceeds a limit is dropped, oldest first, and left to anti-entropy.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { SignedRecord } from '../state/record.ts';
 import { countThatFits } from './batch.ts';
 
@@ -38,6 +39,8 @@ export class WaitingRecords {
     }
     this.#bytes = left;
     if (excess > 0) this.#records.splice(0, excess);
+    always(this.#records.length <= waitingMax, 'a queue of records stays within its limit');
+    sometimes(excess > 0, 'a full queue drops records');
   }
 
   /** Takes the oldest records that fit into a message; at least one, unless the queue is empty. */

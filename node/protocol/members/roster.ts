@@ -3,6 +3,7 @@
  * (ADR 35). The list follows from the certificates in the replicated state, see `trust-closure.ts`. The roster also
  * admits nodes that are not on the list and have proved their identity.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
 import type { Counting, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
@@ -133,6 +134,7 @@ export class Roster {
     const answering = [self];
     const ids = view.active === null ? contact.ids() : Array.from(presence.known(), ({ id }) => id);
     for (const id of ids) if (presence.counts(id) && (mayAnswer(id) || isPresumed(id))) answering.push(id);
+    always(answering.length <= this.count, 'only members that count are reachable');
     return answering;
   }
 
@@ -219,6 +221,7 @@ export class Roster {
   /** @returns whether the input comes from an outsider, so that the other modules must not get it */
   rejects(input: Input): boolean {
     if (!('peer' in input) || input.type === 'twin' || !this.isOutsider(input.peer)) return false;
+    sometimes(true, 'a node that is no member is turned away');
     this.#outsiders.reject(input);
     return true;
   }
@@ -262,6 +265,10 @@ export class Roster {
       if (!list.has(id)) presence.dismiss(id, register.hasLeft(id));
     presence.setStopped(register.shutdowns);
     this.#list = list;
+    always(
+      byOperator !== null || ![...revoked].some((id) => list.has(id)),
+      'a revoked member is not on the list',
+    );
     // A member that left may come back; a revoked one may not.
     if (byOperator !== null) this.#outsiders.follow((id) => byOperator.has(id));
     else if (this.#options.operator === null && (revoked.size > 0 || this.#outsiders.areNamed))

@@ -1,4 +1,5 @@
 /** The current mode, when it began, and the last switch. The table in mode.ts decides; this only remembers. */
+import { always, sometimes } from '../assertions.ts';
 import type { ModeReport } from '../read-view.ts';
 import type { Step } from '../step.ts';
 import type { ModeOptions } from './options.ts';
@@ -45,6 +46,23 @@ export class CurrentMode {
     const { state, reason } = nextMode(this.#state, evidence, this.#step.now, this.#options);
     const from = this.#state.mode;
     this.#state = state;
+    always(
+      state.mode !== 'P2P' || evidence.p2pReached > 0,
+      'the mode is P2P only while gossip reaches a member',
+    );
+    always(
+      state.mode !== 'HTTP' || evidence.httpReached > 0,
+      'the mode is HTTP only while HTTP reaches a member',
+    );
+    always(
+      state.forced === null || state.mode === state.forced || state.mode === 'NONE',
+      'a forced lung excludes the other one',
+    );
+    always(
+      state.forced !== null || state.mode !== 'NONE' || evidence.p2pReached + evidence.httpReached === 0,
+      'the mode is NONE only while no lung reaches a member',
+    );
+    sometimes(state.flaps > 1, 'P2P flaps');
     if (reason === null) return null;
     this.#since = this.#step.wallMs;
     this.#lastSwitch = { from, to: state.mode, reason, at: this.#since };

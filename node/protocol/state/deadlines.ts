@@ -2,6 +2,7 @@
  * The live records that expire, earliest first. A binary heap that knows where each record is, so a record that is
  * replaced leaves it at once: a key that is renewed all the time has one entry.
  */
+import { always } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 
 /** It has no key: that could take 1 KiB, and the quota counts a fixed size (`DEADLINE_BYTES`). */
@@ -54,6 +55,7 @@ export class Deadlines {
   #removeAt(place: number): Deadline | null {
     const deadline = this.#heap[place] ?? null;
     if (deadline !== null) this.remove(deadline.id);
+    always(this.#heap.length === this.#places.size, 'the heap of deadlines has each record once');
     return deadline;
   }
 

@@ -3,6 +3,7 @@
  * tombstones, the deadlines, and what the store must be told. The replica decides which records are live; this class
  * keeps all indexes consistent.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { CooperativeTask } from '../cooperative-task.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
 import { Deadlines } from './deadlines.ts';
@@ -137,6 +138,19 @@ export class LiveRecords {
   }
 
   drainChanges(): RecordChanges {
+    const { count, keyCount } = this.#store;
+    always(this.#trie.size === keyCount, 'the Merkle trie has one entry for each key with live records');
+    always(keyCount <= count, 'every indexed key has a live record');
+    always(
+      this.keyCount >= 0 && this.#keyCount <= keyCount,
+      'only keys with live records count as having a value',
+    );
+    const values = count - this.#tombstones.count;
+    always(this.#keyCount <= values, 'the index of tombstones has only live tombstones');
+    always(
+      this.deadlines.own.count + this.deadlines.others.count <= values,
+      'only live values have a deadline',
+    );
     return this.#changes.drain();
   }
 
@@ -194,6 +208,7 @@ export class LiveRecords {
 
   /** Collects a tombstone: it is no longer live, but still kept; see `CollectedTombstones`. */
   markCollected(tombstone: SignedRecord): void {
+    always(tombstone.value === null, 'only tombstones are collected');
     this.remove(tombstone);
     this.#lastSerial += 1;
     this.collected.add(this.#lastSerial, tombstone);
@@ -210,6 +225,7 @@ export class LiveRecords {
 
   /** Makes a collected tombstone live again, because a member still has the value that it replaced. */
   restore(tombstone: SignedRecord): void {
+    sometimes(true, 'a collected tombstone is revived');
     this.#dropCollected(tombstone);
     const surplus = surplusOf(tombstone, this.#store.ofDot(tombstone.dot), NO_RECORDS);
     this.add(tombstone, []);
@@ -245,6 +261,12 @@ export class LiveRecords {
       // The tombstone of an expiry need not stay beside siblings. But if it names one, `Evidence` would revive it.
       const mayGoAlone = (one: SignedRecord): boolean => isExpiry(one) && !hidesValue(one, live);
       const gone = isOver ? live : live.filter((one) => mayGoAlone(one) && isStable(one));
+      always(!gone.some((one) => hidesValue(one, live)), 'a tombstone that hides a value is not collected');
+      sometimes(gone.length > 0, 'a tombstone is collected');
+      sometimes(
+        live.some(({ value }) => value !== null),
+        'a tombstone that is due conflicts with a value',
+      );
       for (const one of gone) this.markCollected(one);
       if (record !== null && !mayGoAlone(record) && live.some(({ value }) => value !== null))
         this.#tombstones.hold(this.#store.serialOf(id) ?? 0);
@@ -382,6 +404,7 @@ export class LiveRecords {
   /** Updates the trie and the number of keys. @param before the key's previous live records */
   #reindex(key: string, before: readonly SignedRecord[]): void {
     const live = this.#store.beforeChange(key);
+    sometimes(live.length > 2, 'three writes to one key conflict');
     if (before.length > 1)
       for (const { id, value } of live)
         if (value === null) this.#tombstones.release(this.#store.serialOf(id) ?? 0);

@@ -6,6 +6,7 @@
  * million records a second to outrun its clock. If the clock is behind the store, the start jumps by an amount that
  * depends on the clock, so that two starts from one copy differ.
  */
+import { sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from './record.ts';
 
@@ -16,6 +17,7 @@ const SKIPPED_MIN = 2 ** 27;
 export function firstSequence(last: number, wallMs: number): number {
   const micros = wallMs * 1_000;
   if (micros === 0) return last;
+  sometimes(micros < last, 'a node starts with a clock that is behind its store');
   // mutation point: first-sequence
   return micros >= last ? micros : last + SKIPPED_MIN + (micros % SKIPPED_MIN);
 }
@@ -77,6 +79,7 @@ export class OwnSequence {
   observe(sequence: number, wallMs: number): boolean {
     const credible = Math.max(firstSequence(0, wallMs), this.#proven + firstSequence(0, this.#aheadMaxMs));
     if (sequence <= this.#last || sequence > credible) return false;
+    sometimes(true, 'a member knows of writes that their author has forgotten');
     this.#last = sequence;
     return true;
   }

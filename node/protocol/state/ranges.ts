@@ -1,4 +1,5 @@
 /** Sets of whole numbers, stored as ranges. */
+import { always, sometimes } from '../assertions.ts';
 
 /** Sorted, disjoint, not adjacent: from, to, from, to, …, both inclusive. */
 export type Ranges = number[];
@@ -8,6 +9,7 @@ export const NONE: Ranges = [];
 
 /** @param ranges not empty @returns by how many the ranges have grown; negative if holes were closed */
 export function insert(ranges: Ranges, from: number, to: number): number {
+  always(from <= to && ranges.length > 0, 'no range and no list of ranges is empty');
   const last = ranges.length - 1;
   // The usual case: the author's next sequence.
   if (from === (ranges[last] ?? 0) + 1) {
@@ -25,6 +27,11 @@ export function insert(ranges: Ranges, from: number, to: number): number {
     end += 2;
   }
   ranges.splice(first, end - first, low, high);
+  always(
+    (ranges[first - 1] ?? -Infinity) < low - 1 && high + 1 < (ranges[first + 2] ?? Infinity),
+    'ranges are sorted, with a hole between any two',
+  );
+  sometimes(end - first > 2, 'a hole in a version vector closes');
   return 1 - (end - first) / 2;
 }
 

@@ -10,11 +10,12 @@
  * A key whose winner is a tombstone has no value: no listing shows it, it has no version, and the next write creates it
  * anew. `get` still shows it with the siblings that lost to the tombstone, so that no conflict is swallowed.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
 import type { CooperativeTask } from '../cooperative-task.ts';
 import { AuthorLog } from './log/author-log.ts';
 import { Author, type Fields } from './author.ts';
-import { isTooFarAhead, observe, STAMP_ZERO, tickAfter, type Stamp } from './clock.ts';
+import { compareStamps, isTooFarAhead, observe, STAMP_ZERO, tickAfter, type Stamp } from './clock.ts';
 import { contextOf } from './context.ts';
 import type { Deadline } from './deadlines.ts';
 import { expiryStampAfter, isExpiry } from './expiry.ts';
@@ -144,8 +145,10 @@ export class Replica {
     seen: (Pick<ReplicaMetadata, 'head' | 'forgottenMs'> & { readonly vector: VersionVector }) | null,
     wallMs: number,
   ): CooperativeTask<void> {
-    if (this.#live.lastSerial > 0 || this.#sequence.last > 0)
-      throw new Error('a replica loads once, before anything else');
+    always(
+      this.#live.lastSerial === 0 && this.#sequence.last === 0,
+      'a replica loads once, before anything else',
+    );
     if (meta !== null) {
       this.#sequence.set(meta.sequence);
       this.#clock = { wallMs: meta.wallMs, counter: meta.counter };
@@ -208,8 +211,13 @@ export class Replica {
       });
     }
     const full = this.quotas.refusal(records, this.#liveOf);
+    sometimes(full !== null, 'a write exceeds a quota');
     if (full !== null) return { ok: false, reason: 'full', ...full };
 
+    always(
+      compareStamps(clock, this.#clock) > 0,
+      'a write has a greater stamp than all that its author has seen',
+    );
     this.#sequence.set(sequence);
     this.#clock = clock;
     for (const record of records) this.#addOwn(record, wallMs);
@@ -235,15 +243,18 @@ export class Replica {
     if (isOneTooMany(live, record)) return 'crowded';
     // mutation point: surplus-of-dot
     const surplus = surplusOf(record, ofDot, live);
+    sometimes(ofDot.length > 0, 'two records have the same dot');
     if (surplus.includes(record)) return this.#live.passOver(record);
     const { outcome, removed } = this.#accept(record, wallMs);
     if (outcome === 'known') return outcome;
+    sometimes(outcome === 'covered', 'a record arrives after its successor');
     if (outcome === 'covered') {
       // Its successor has overtaken it. A hole in the vector would stay for good, and look like lost gossip.
       this.#vector.add(record.dot);
       return this.evidence.applyCovered(record);
     }
     this.#live.add(record, removed);
+    always(this.#vector.has(record.dot), 'the version vector has the dot of every live record');
     for (const one of surplus) this.#live.remove(one);
     this.#clock = observe(this.#clock, record.stamp, wallMs);
     return 'fresh';
@@ -311,6 +322,7 @@ export class Replica {
       if (!this.#isAhead(stamp, wallMs)) clock = observe(clock, stamp, 0);
       else if (dot.author === this.#self) own += 1;
     }
+    always(!this.#isAhead(clock, wallMs), 'a clock that was reset gives stamps that peers accept');
     this.#clock = clock;
     return own;
   }
@@ -328,6 +340,7 @@ export class Replica {
       // What the record replaced stays replaced, also for a peer that never accepted it.
       const context = isExpiry(record) ? record.context : this.#author.contextOf([...this.live(key), record]);
       const again = this.#author.write({ key, value, expiresAt, stamp }, context, this.#sequence.last + 1);
+      sometimes(true, 'a record with a stamp from the future is rewritten');
       this.#sequence.set(again.dot.sequence);
       this.#live.remove(record);
       this.#addOwn(again, wallMs);
@@ -470,6 +483,7 @@ export class Replica {
     this.seal();
     forgetHoles(this.#vector, this.#live.records);
     const sequence = this.#sequence.last;
+    always(sequence >= this.#sequenceTaken, 'the stored sequence never goes back');
     if (!this.#live.hasChanged && sequence === this.#sequenceTaken && !isDue) return null;
     this.#sequenceTaken = sequence;
     const { wallMs, counter } = this.#clock;
@@ -531,6 +545,8 @@ export class Replica {
   }
 
   #addOwn(record: DraftRecord, wallMs: number): void {
+    always(record.dot.author === this.#self, 'a node signs only in its own name');
+    always(!this.#vector.has(record.dot), 'an author never uses a sequence twice');
     const { outcome, removed } = this.#accept(record, wallMs, true);
     this.#drafts.push(record);
     if (outcome === 'fresh') this.#live.addDraft(record, removed);

@@ -8,6 +8,7 @@
  *
  * @see Preguiça et al. 2010, dotted version vectors; Bieniusa et al. 2012, optimized conflict-free replicated set
  */
+import { always } from '../assertions.ts';
 import { ByteReader, CodecError, type ByteWriter } from '../codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf, type NodeId } from '../ids.ts';
 import { firstTouching, insert, longestOf, NONE, type Ranges } from './ranges.ts';
@@ -142,6 +143,7 @@ export class VersionVector {
       else left.push(from, to);
     }
     if (forgotten === 0) return 0;
+    always(left.at(-1) === ranges.at(-1), "a version vector never forgets an author's last sequence");
     this.#part().set(author, left);
     this.#own?.add(author);
     this.#size -= forgotten;
@@ -346,6 +348,7 @@ export class VersionVector {
       all.set(author, ranges);
       this.#size += insert(ranges, from, to);
     } else this.#size += insert(recentOf(own), from, to);
+    always(this.#size >= all.size, 'each author of a version vector has a range');
   }
 
   #of(author: NodeId): Sequences {
@@ -354,6 +357,7 @@ export class VersionVector {
 
   /** Adds an author. */
   #put(author: NodeId, ranges: Sequences): void {
+    always(!this.#ranges.has(author), 'a version vector has each author once');
     this.#part().set(author, ranges);
     this.#size += sizeOf(ranges);
   }

@@ -1,4 +1,5 @@
 /** The answerer's half of anti-entropy: stateless, limited in size, based on the current state. */
+import { always, sometimes } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 import { ListBytes, WRITTEN_MAX } from '../record-list.ts';
 import { NOT_ACKNOWLEDGED, type Acknowledge } from '../state/acknowledgement.ts';
@@ -90,6 +91,8 @@ function compare(
     }
     answered += 1;
   }
+  always(answered > 0 || request.subtrees.length === 0, 'every answer advances a descent');
+  sometimes(answered < request.subtrees.length, 'an answer in a descent is full');
   return { type: 'differences', root: replica.root(), answered, differences };
 }
 

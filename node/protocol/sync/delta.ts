@@ -7,6 +7,7 @@
  * If a key was overwritten many times while both were apart, only its last record is sent, so the two vectors never
  * become equal. `Exchanged` remembers what a pass has covered in this way; else every session would look it up again.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { Digest } from '../ids.ts';
 import { isWhole } from '../state/memory/bodies.ts';
 import { hashLeaf } from '../state/merkle.ts';
@@ -95,6 +96,7 @@ export class Exchanged {
    * @param root of the peer at that moment
    */
   onVector(seen: VersionVector | null, root: Digest): void {
+    sometimes(seen === null, 'a member states no version vector');
     if (seen !== null && this.#seen !== null && !this.#seen.isWithin(seen)) this.pushed = new VersionVector();
     this.#seen = seen;
     this.#root = root;
@@ -141,6 +143,7 @@ export function pageOf(
   let lookups = 0;
   let isWithheld = false;
   for (const dot of replica.liveDots(lacking, after)) {
+    always(lacking.has(dot), 'a page has only records that the member lacks');
     const isExcluded =
       rejections?.isEmpty === false &&
       replica.recordsOf(dot, 'stub').every((one) => rejections.excludes(one));
@@ -149,6 +152,8 @@ export function pageOf(
     for (const record of live) bytes += list.add(record);
     if (lookups >= recordsMax || (records.length > 0 && bytes > bytesMax)) {
       const last = lacking.before(dot);
+      always(last !== null || lookups === 0, 'a full page says where the next one begins');
+      sometimes(true, 'a page is full');
       return { records, after: last, left: lacking.countAfter(last), isWithheld };
     }
     records.push(...live);
@@ -332,6 +337,7 @@ export class Delta {
     const refused = this.#pushing.filter(({ dot }) => seen?.has(dot) !== true);
     const taken = this.#pushing.length - refused.length;
     if (refused.length > 0) this.hasGaps = true;
+    sometimes(refused.length > 0, 'a member does not take a record of a session');
     if (seen !== null) this.#rejections.record(refused);
     this.#pushing = [];
     this.countArrived(records.length);

@@ -5,6 +5,7 @@
  *
  *     compare '' → children that differ → … → ids in buckets that differ
  */
+import { sometimes } from '../assertions.ts';
 import type { Replica } from '../state/replica.ts';
 import { DESCENT_LISTED_MAX, DESCENT_STEP_KEYS } from './options.ts';
 import type { Difference, Subtree, SyncReply, SyncRequest } from './messages.ts';
@@ -86,6 +87,10 @@ export class Descent {
         const ours = new Set(replica.trie.ids(prefix, Number.MAX_SAFE_INTEGER));
         const wanted = difference.ids.filter((id) => !ours.has(id));
         this.#wanted += wanted.length;
+        sometimes(
+          prefix.length > 0 && wanted.length > 0,
+          'a descent finds a missing record below the top of the trie',
+        );
         for (const id of wanted) this.#transfers.listTheirs(id);
         for (const id of ours) if (!theirs.has(id)) this.#transfers.listOurs(id);
         return null;

@@ -11,6 +11,7 @@
  * A single record that does not get through is left out while the size is held, so that the others still do.
  * A cut is never blamed on records that fit the smallest message: leaving those out would leave out nearly all.
  */
+import { always } from '../assertions.ts';
 import {
   HOLD_MAX_MS,
   HOLD_MIN_MS,
@@ -96,6 +97,7 @@ export class AdaptivePageSize {
     const share = doubt === 'refused' ? 2 : 4;
     if (sent.bytes > least)
       this.#push = Math.min(this.#push, Math.max(least, Math.floor(sent.bytes / share)));
+    always(this.#pull > 0 && this.#push > 0, 'a page never shrinks to nothing');
     if (isHeld) this.#hold(now);
     if (sent.records === 0 || doubt === null) return null;
     if (doubt === 'cut' && sent.bytes <= LOAD_MIN) return null;

@@ -6,6 +6,7 @@
  * When both members see that their roots differ, only one begins (`#yieldMs`). A session that did not help makes the
  * next one wait longer.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { Beacon } from '../inputs-effects.ts';
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -305,6 +306,9 @@ export class Reconciler {
       { peer: id, lung, at: step.now, roots, exchanged, limits, share, ...conditions },
       SESSION_DEFAULTS,
     );
+    always(!this.#sessions.has(id), 'a node has one session with a member at a time');
+    always(this.#sessions.size < this.#options.sessionsMax, 'the number of sessions is limited');
+    sometimes(this.#sessions.size > 0, 'a node has sessions with several members at once');
     this.#sessions.set(id, session);
     // A routine comparison is no sign that anything is missing.
     if (due?.full !== 'at_once') step.emit({ type: 'divergence', peer: id, lung, local, remote });
@@ -451,6 +455,11 @@ export class Reconciler {
   #end(session: Session, failure: string | null): void {
     const { step, replica, exchanges } = this.#modules;
     const { peer: id, lung, at, roots } = session.start;
+    always(this.#sessions.get(id) === session, 'a session ends once');
+    sometimes(
+      failure !== null && session.strategy === 'snapshot',
+      'a snapshot is interrupted, and must be resumed',
+    );
     this.#sessions.delete(id);
     exchanges.abandon(session);
     if (failure === null && !session.transfers.hasRefused) this.#pruneReplaced(session);

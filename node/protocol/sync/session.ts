@@ -10,6 +10,7 @@
  *
  * A session may end with roots that differ: the caller compares them.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { LungName, SyncStrategy } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
 import type { Dot, SignedRecord } from '../state/record.ts';
@@ -197,6 +198,7 @@ export class Session {
 
   /** The request for the next page failed. It is repeated after the current page. */
   forgetAhead(): void {
+    always(this.isAhead, 'only a request that was sent ahead is forgotten');
     this.#asked -= 1;
   }
 
@@ -208,6 +210,8 @@ export class Session {
     if (this.#asked === 0) return 'unasked_reply';
     this.#asked -= 1;
     this.roundTrips += 1;
+    always(this.#asked <= 1, 'a session asks at most one page ahead');
+    always(this.roundTrips <= this.#options.roundTripsMax, 'a session has a limited number of round trips');
     if (reply.type === 'refused') return `refused_${reply.reason}`;
     this.peerRoot = reply.root;
     if (this.transfers.isAsking) return this.transfers.onReply(reply);
@@ -257,6 +261,12 @@ export class Session {
 
   #choose(strategy: SyncStrategy, reason: string): void {
     this.#step = { strategy, reason };
+    sometimes(strategy === 'snapshot', 'a node fetches a snapshot');
+    sometimes(
+      reason === 'vectors_do_not_explain',
+      'a descent of the tries finds what version vectors do not show',
+    );
+    sometimes(reason === 'full_comparison', 'a routine comparison descends the tries');
     this.#steps.push(this.#step);
   }
 }

@@ -10,6 +10,7 @@
  *
  * @see Baquero, Almeida, Shoker, "Pure Operation-Based Replicated Data Types", 2017: causal stability
  */
+import { always, sometimes } from '../assertions.ts';
 import type { RecordId } from '../ids.ts';
 import type { Replica } from '../state/replica.ts';
 import type { VersionVector } from '../state/version-vector.ts';
@@ -67,6 +68,7 @@ export class Stability {
 
   /** The member has our root. */
   onEqualRoots(lastSerial: number): void {
+    always(lastSerial >= this.#serial, 'no member is taken to have more than is stored here');
     this.#serial = lastSerial;
     this.#compared = null;
     this.#mark = null;
@@ -87,6 +89,7 @@ export class Stability {
     // A member that crashed or was restored may have lost records, and those never arrive.
     if (mark.theirs?.isWithin(exchanged.seen) !== true) mark.theirs = exchanged.seen.clone();
     if (exchanged.outstanding(mark.theirs, vector).size > 0) return;
+    sometimes(true, 'tombstones become stable although the roots differ');
     this.#serial = Math.max(this.#serial, mark.serial);
     this.#mark = null;
   }

@@ -5,6 +5,7 @@
  * The author does it on time. The other members wait one turn each, in the order of their names, and mostly find that
  * it is done. If it is not, they choose at random, so that they share a backlog and do not all expire the same records.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { NodeId } from '../ids.ts';
 import type { SignedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
@@ -73,7 +74,12 @@ export class Expiries {
     for (let left = EXPIRED_MAX; left > 0; left--) {
       const due = own.popDue(nowMs) ?? others.popAnyDue(othersMs, rng);
       if (due === null) break;
+      always(due.atMs <= step.wallMs && due.atMs <= agreed, 'no value expires before its time');
       const tombstone = replica.expire(due, step.wallMs);
+      sometimes(
+        tombstone !== null && tombstone.context.some(({ author }) => author !== this.#modules.self),
+        'a node expires the value of another member',
+      );
       if (tombstone !== null) tombstones.push(tombstone);
     }
     return tombstones;

@@ -1,4 +1,5 @@
 /** Handles incoming records. Each is merged, or refused for now and remembered, so that it is not requested again. */
+import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import { contenders } from '../state/key-view.ts';
@@ -65,6 +66,9 @@ export class RecordFilter {
       const outcome = this.#isOneTooMany(record.dot.author)
         ? 'full'
         : this.#replica.merge(record, this.#step.wallMs);
+      sometimes(outcome === 'ahead', 'a record from the future is refused');
+      sometimes(outcome === 'full', 'a record is refused for lack of room');
+      sometimes(outcome === 'crowded', 'a record is refused because its key has too many siblings');
       switch (outcome) {
         case 'fresh':
           fresh.push(record);

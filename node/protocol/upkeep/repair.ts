@@ -2,6 +2,7 @@
  * Asks members for records whose bytes the local store lost while the node was running. A session would not find them,
  * because roots and version vectors are equal.
  */
+import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
 import type { NodeId, RecordId } from '../ids.ts';
 import type { ReadView } from '../read-view.ts';
@@ -58,6 +59,7 @@ export class Repair {
       if (lung === null || this.#asked.has(id)) continue;
       this.#asked.add(id);
       this.#isAsking = true;
+      sometimes(true, 'a damaged value is requested from a member');
       this.#lostBefore = lostCount;
       return exchanges.fetch(id, lung, bodies.lost(this.#from, REPAIR_WANTED_MAX));
     }

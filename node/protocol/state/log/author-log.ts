@@ -1,4 +1,5 @@
 /** This node's own log: seals what one step wrote as a commit, and chains it to the one before. */
+import { always, sometimes } from '../../assertions.ts';
 import { publicKeyOf, type NodeId } from '../../ids.ts';
 import { HASH_BYTES, LEAVES_MAX, PartialTree } from './commit-tree.ts';
 import { hashOfStatement, sealBytes, statementOf, writeSealHead } from './commit.ts';
@@ -64,6 +65,12 @@ export class AuthorLog {
     const [first] = drafts;
     if (first === undefined) return;
     const leaves = drafts.length;
+    always(first.dot.sequence > this.#last, 'a commit begins after the end of the one before it');
+    always(
+      drafts.at(-1)?.dot.sequence === first.dot.sequence + leaves - 1,
+      "a commit's sequences have no gap",
+    );
+    sometimes(leaves > 1, 'one commit has several records');
     const tree = new PartialTree(leaves);
     for (const [index, { id }] of drafts.entries()) tree.add(index, id);
     // mutation point: root-of-commit

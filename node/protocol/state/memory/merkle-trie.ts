@@ -1,4 +1,5 @@
 /** The Merkle trie of a replica, as merkle.ts specifies it, in less than 100 bytes an entry. */
+import { always } from '../../assertions.ts';
 import type { Digest, RecordId } from '../../ids.ts';
 import type { CooperativeTask } from '../../cooperative-task.ts';
 import { hashLeaf, WIDTH, type TrieEntry, type TrieView } from '../merkle.ts';
@@ -56,7 +57,7 @@ export class MerkleTrie implements TrieView {
   *filling(entries: SortedEntries): CooperativeTask<void> {
     if (this.size > 0) return yield* this.#adding(entries);
     const top = yield* bulkBuilding(this.#nodes, this.#digests, entries);
-    if (this.size > 0) throw new Error('a trie that is being filled was changed');
+    always(this.size === 0, 'a trie does not change while it is being filled');
     this.#tree.install(top, entries.count);
     this.#root = null;
   }

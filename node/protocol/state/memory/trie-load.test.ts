@@ -91,7 +91,7 @@ describe('trie load', () => {
     // The first few put the entries in order.
     for (let n = 0; n < 10; n++) pieces.next();
     trie.set(pathOf('between'), [idOf(0)]);
-    expect(() => runToEnd(pieces)).toThrow(/was changed/);
+    expect(() => runToEnd(pieces)).toThrow(/does not change/);
   });
 
   it('takes no more memory than setting does', () => {

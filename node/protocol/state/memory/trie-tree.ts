@@ -2,6 +2,7 @@
  * The structure of the trie: inserts and removes entries, and keeps the shape that the specification asks for. A bucket
  * that grows above 16 entries becomes an inner node; an inner node that shrinks to 16 becomes a bucket again.
  */
+import { always, sometimes } from '../../assertions.ts';
 import type { RecordId } from '../../ids.ts';
 import { BUCKET_MAX, WIDTH } from '../merkle.ts';
 import { comparePaths, HASH_BYTES, HASH_WORDS, nibble } from './hash-words.ts';
@@ -59,6 +60,7 @@ export class TrieTree {
     const head = trail[depth] ?? 0;
     this.#seek(head, pair.words, from);
     const { found, previous, next, length } = place;
+    always(length <= BUCKET_MAX, 'a bucket of the trie has at most 16 entries');
     if (found !== 0) {
       const isChanged = this.#fill(found, pair.words, from, ids);
       if (isChanged) this.#changed(pair.bytes, 8 * from, depth, 0);
@@ -92,6 +94,7 @@ export class TrieTree {
     for (let level = 0; level < depth; level++) {
       const tree = trail[level] ?? 0;
       if (this.#nodes.count(tree) > BUCKET_MAX) continue;
+      sometimes(true, 'a subtree of the trie shrinks to a bucket');
       this.#replace(pair.bytes, 8 * from, level, this.#gather(tree, 0));
       break;
     }
@@ -176,6 +179,10 @@ export class TrieTree {
     for (let level = 0; level < depth; level++)
       this.#nodes.changed(trail[level] ?? 0, nibble(path, from + level), growth);
     this.#size += growth;
+    always(
+      !isInner(this.#top) || this.#nodes.count(this.#top) === this.#size,
+      'the top of the trie counts all entries',
+    );
   }
 
   /** Splits an overlong bucket into an inner node. */
@@ -195,6 +202,7 @@ export class TrieTree {
       entry = next;
     }
     this.#nodes.setCount(tree, count);
+    always(count === BUCKET_MAX + 1, 'a bucket splits as soon as it overflows');
     for (let digit = 0; digit < WIDTH; digit++) {
       const child = this.#nodes.child(tree, digit);
       if (this.#nodes.bucketLength(child) > BUCKET_MAX)
