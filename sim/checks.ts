@@ -105,7 +105,6 @@ export class Checks implements HostWatch {
   }
 
   durable(host: Host, put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void {
-    for (const record of removed) this.#checkCollected(host, record);
     this.#noteKept(host);
     for (const record of put) {
       this.#checkStamp(host, record);
@@ -119,6 +118,8 @@ export class Checks implements HostWatch {
           `host ${host.number} has ${nameOf(record)} with the dot of ${nameOf(other)}`,
         );
     }
+    // Last, because a record of this flush may have replaced a tombstone.
+    for (const record of removed) this.#checkCollected(host, record);
   }
 
   /**
@@ -235,7 +236,7 @@ export class Checks implements HostWatch {
       const areEqual = own.size === ids.size && [...own].every((id) => ids.has(id));
       if (areEqual === (host.core.state.root() === root)) continue;
       const what = areEqual ? 'equal records and unlike roots' : 'equal roots and unlike records';
-      return this.fail('safety', 'P8', `hosts ${first.number} and ${host.number} have ${what}`);
+      return this.fail('safety', 'P8', `host ${first.number} and host ${host.number} have ${what}`);
     }
   }
 

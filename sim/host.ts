@@ -9,6 +9,7 @@ import type {
   Effect,
   Input,
   Loss,
+  Now,
   Precondition,
   TimerName,
   WriteEntry,
@@ -45,6 +46,8 @@ export interface HostWatch {
   /** `put` is on this host's disk now, or was replaced in the same flush; `removed` was deleted from it */
   durable(host: Host, put: readonly VerifiedRecord[], removed: readonly VerifiedRecord[]): void;
   emitted(host: Host, event: LatticeEvent): void;
+  /** a step has thrown. Absent: the error goes on to the caller */
+  crashed?(host: Host, error: unknown): void;
 }
 
 export interface HostModules {
@@ -338,8 +341,19 @@ export class Host implements ExchangeMachine, HttpMachine {
     if (input.type === 'asked') this.liar?.asked(input);
     const seeds = topology.http[this.number]?.length ?? 0;
     const now = { wallMs: this.wallMs(), monotonicMs: world.now * this.#rate, seeds };
-    for (const effect of this.#core.step(input, now)) this.#take(effect);
-    watch?.stepped(this, input);
+    for (const effect of this.#effectsOf(input, now)) this.#take(effect);
+    if (this.#isUp) watch?.stepped(this, input);
+  }
+
+  #effectsOf(input: Input, now: Now): readonly Effect[] {
+    try {
+      return this.#core.step(input, now);
+    } catch (error) {
+      const { watch } = this.#modules;
+      if (watch?.crashed === undefined) throw error;
+      watch.crashed(this, error);
+      return [];
+    }
   }
 
   #newCore(): Core {

@@ -19,6 +19,7 @@ import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../../../node/p
 import { contenders } from '../../../../node/protocol/state/key-view.ts';
 import { proofDocument, signRoot } from '../../../../node/protocol/state/proof/proof-document.ts';
 import type { SignedRecord } from '../../../../node/protocol/state/record.ts';
+import type { Checks } from '../../../../sim/checks.ts';
 import type { Host } from '../../../../sim/host.ts';
 import { NodeUnreachableError, type FoundEntry, type NodeClient, type Store } from '../client.ts';
 import type { VirtualTime } from './time.ts';
@@ -42,11 +43,13 @@ export class SimulatedClient implements NodeClient {
   readonly #name: string;
   readonly #host: Host;
   readonly #time: VirtualTime;
+  readonly #checks: Checks;
 
-  constructor(name: string, host: Host, time: VirtualTime) {
+  constructor(name: string, host: Host, time: VirtualTime, checks: Checks) {
     this.#name = name;
     this.#host = host;
     this.#time = time;
+    this.#checks = checks;
   }
 
   async status(): Promise<StatusResponse> {
@@ -175,9 +178,15 @@ export class SimulatedClient implements NodeClient {
     if (!this.#host.isUp) throw new LatticeError(`${this.#name} is down`, 0);
     // Until then, the node does not know how many members there are.
     if (acks !== null && this.#host.core.initialSync !== 'done') throw new LatticeError('catching up', 503);
-    const outcome = await this.#ask<WriteOutcome>((done) =>
-      this.#host.write(entries, done, acks, condition),
-    ).catch((error: unknown) => {
+    const outcome = await this.#ask<WriteOutcome>((done) => {
+      const { restores } = this.#checks;
+      const answered = (answer: WriteOutcome): void => {
+        if (answer.ok && answer.written.length > 0)
+          this.#checks.acknowledge(this.#host, answer, restores, acks);
+        done(answer);
+      };
+      this.#host.write(entries, answered, acks, condition);
+    }).catch((error: unknown) => {
       throw error instanceof NodeUnreachableError ? new UnknownOutcomeError(error.message, 0) : error;
     });
     if (outcome.ok)

@@ -1,5 +1,9 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { jest } from '@jest/globals';
+import { PendingChanges } from '../../../../node/protocol/state/pending-changes.ts';
+import { Tombstones } from '../../../../node/protocol/state/tombstones.ts';
+import { failedIn } from '../../../plugin.ts';
 import { run } from '../../../core/run/run.ts';
 import { LATTICE } from '../../target.ts';
 import { SCENARIOS } from '../../scenarios/index.ts';
@@ -43,6 +47,27 @@ describe('a scenario in the simulated backend', () => {
 
   it('proves nothing where the backend cannot play it', async () => {
     expect((await played('disk-full', 3)).verdict).toBe('unsupported');
+  });
+});
+
+describe('a bug that no client sees', () => {
+  afterEach(() => jest.restoreAllMocks());
+
+  it('fails the run if the oracle sees it', async () => {
+    jest.spyOn(PendingChanges.prototype, 'remove').mockImplementation(() => {});
+    const { verdict, checks, reasons } = await played('node-kill', 3);
+    expect(verdict).toBe('fail');
+    expect(failedIn({ checks })).toEqual(['stays-up']);
+    expect(reasons.join()).toMatch(/the oracle saw P8 broken/);
+  });
+
+  it('fails the run if it breaks an invariant', async () => {
+    jest.spyOn(Tombstones.prototype, 'removed').mockImplementation(() => {});
+    const { verdict, reasons } = await played('node-kill', 3);
+    expect(verdict).toBe('fail');
+    expect(reasons.join()).toMatch(
+      /node\d ended with exit code 1: InvariantError: invariant broken: the index of tombstones/,
+    );
   });
 });
 

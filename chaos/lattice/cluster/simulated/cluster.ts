@@ -26,9 +26,10 @@ import type {
 import { LATTICE_PORTS } from '../ports.ts';
 import { SimulatedClient } from './client.ts';
 import { networkOf } from './network.ts';
+import { nameOf, Oracle } from './oracle.ts';
 import { VirtualTime } from './time.ts';
 
-export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId'> {
+export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId' | 'died'> {
   readonly seed: number;
 }
 
@@ -49,10 +50,11 @@ export class SimulatedCluster implements LatticeCluster {
   readonly rules: Faults;
   readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly network = networkOf(this);
+  readonly #oracle: Oracle;
   readonly #passing: Promise<Error | null>;
   #dropped = 0;
 
-  constructor({ nodes, runId, seed }: SimulatedOptions) {
+  constructor({ nodes, runId, seed, died = () => {} }: SimulatedOptions) {
     this.runId = runId;
     this.simulation = new World({ seed, ...WORLD_DEFAULTS });
     this.rules = new Faults(nodes);
@@ -62,17 +64,18 @@ export class SimulatedCluster implements LatticeCluster {
       return fate;
     };
     this.time = new VirtualTime(this.simulation);
-    const hosts = makeHosts(this.simulation, {
+    this.#oracle = new Oracle(this.simulation, () => hosts, died);
+    const hosts: readonly Host[] = makeHosts(this.simulation, {
       seed,
       hosts: Array.from({ length: nodes }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
       topology: topologyOf(seed, nodes, null),
       wire: true,
       core: CORE_DEFAULTS,
       sabotage: {},
-      watch: null,
+      watch: this.#oracle,
       keepsEvents: false,
     });
-    this.nodes = hosts.map((host) => new SimulatedNode(host, this.time));
+    this.nodes = hosts.map((host) => new SimulatedNode(host, this.time, this.#oracle));
     for (const host of hosts) host.start();
     this.#passing = this.time.pass();
   }
@@ -80,7 +83,7 @@ export class SimulatedCluster implements LatticeCluster {
   readonly clientOf = (node: LatticeNode): NodeClient => {
     const found = this.nodes.find(({ name }) => name === node.name);
     if (found === undefined) throw new RangeError(`${node.name} is not in this cluster`);
-    return new SimulatedClient(found.name, found.host, this.time);
+    return new SimulatedClient(found.name, found.host, this.time, this.#oracle);
   };
 
   get hosts(): ReadonlyMap<string, Host> {
@@ -94,6 +97,7 @@ export class SimulatedCluster implements LatticeCluster {
   async close(): Promise<CloseReport> {
     this.time.end();
     const failure = await this.#passing;
+    if (failure === null) this.#oracle.finish();
     return { leftovers: failure === null ? [] : [`the simulator failed: ${failure.message}`], removed: 0 };
   }
 }
@@ -107,18 +111,23 @@ class SimulatedNode implements LatticeNode {
   readonly clock: NodeClock;
   readonly host: Host;
   readonly #time: VirtualTime;
+  readonly #oracle: Oracle;
   #backup: DiskImage | undefined;
   #thaw: (() => void) | null = null;
 
-  constructor(host: Host, time: VirtualTime) {
-    this.name = `node${host.number + 1}`;
+  constructor(host: Host, time: VirtualTime, oracle: Oracle) {
+    this.name = nameOf(host.number);
+    this.#oracle = oracle;
     this.host = host;
     this.#time = time;
     this.clock = {
       errorMs: 0,
       lagMs: 0,
       canDrift: false,
-      shift: async (jumpMs) => void (host.clockOffsetMs = jumpMs),
+      shift: async (jumpMs) => {
+        host.clockOffsetMs = jumpMs;
+        oracle.clockMoved(host);
+      },
       offsetMs: async () => host.clockOffsetMs,
     };
   }
@@ -140,7 +149,11 @@ class SimulatedNode implements LatticeNode {
     const before = this.host.backup();
     const sum = checksumOf(before);
     if (change === 'backup') this.#backup = before;
-    else this.host.restore(change === 'wipe' ? { records: new Map(), meta: null } : (this.#backup ?? before));
+    else {
+      const image = change === 'wipe' ? { records: new Map(), meta: null } : (this.#backup ?? before);
+      this.#oracle.restoring(this.host, image);
+      this.host.restore(image);
+    }
     return { before: sum, after: checksumOf(this.host.backup()), backup: checksumOf(this.#backup) };
   }
 
