@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, existsSync, globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { withoutAssertions } from '../mutants/bugs.ts';
 import { newDirectory } from '../support/directory.ts';
 import {
   CHECKOUT,
@@ -23,6 +24,8 @@ export interface Changes {
   readonly edits?: readonly Edit[];
   /** changes the text of docker-compose.yml */
   readonly compose?: (text: string) => string;
+  /** changes the copy's files in any way */
+  readonly rewrite?: (checkout: string) => void;
   /** a file for `git apply` */
   readonly patch?: string | undefined;
   /** another checkout, which is copied instead of this one */
@@ -56,7 +59,7 @@ export async function withCheckout<T>(
 
 export async function copyTo(
   cwd: string,
-  { edits = [], compose, patch, from = CHECKOUT }: Changes,
+  { edits = [], compose, rewrite, patch, from = CHECKOUT }: Changes,
 ): Promise<void> {
   const filter = (file: string): boolean => !file.endsWith('.test.ts');
   // An older checkout has no ledger.
@@ -68,11 +71,12 @@ export async function copyTo(
     );
   if (compose !== undefined) change(path.join(cwd, COMPOSE_FILE), compose);
   const modules = globSync('{node,ledger}/**/*.ts', { cwd }).map((file) => path.join(cwd, file));
-  for (const edit of edits) {
+  for (const edit of edits.length > 0 ? [...edits, withoutAssertions] : []) {
     const module = modules.find((file) => pointsIn(readFileSync(file, 'utf8')).includes(edit.point));
     if (module === undefined) throw new RangeError(`there is no mutation point ${edit.point}`);
     change(module, (text) => edited(edit, text));
   }
+  rewrite?.(cwd);
   if (patch === undefined) return;
   const only = ['--exclude=*.test.ts', ...COPIED.map((name) => `--include=${name}*`)];
   // Inside a repository, git would skip every path of the patch.

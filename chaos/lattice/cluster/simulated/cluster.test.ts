@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { jest } from '@jest/globals';
 import { PendingChanges } from '../../../../node/protocol/state/pending-changes.ts';
-import { Tombstones } from '../../../../node/protocol/state/tombstones.ts';
+import { TrieNodes } from '../../../../node/protocol/state/memory/trie-nodes.ts';
 import { failedIn } from '../../../plugin.ts';
 import { run } from '../../../core/run/run.ts';
 import { LATTICE } from '../../target.ts';
@@ -50,10 +50,10 @@ describe('a scenario in the simulated backend', () => {
   });
 });
 
-describe('a bug that no client sees', () => {
+describe('a bug inside a node', () => {
   afterEach(() => jest.restoreAllMocks());
 
-  it('fails the run if the oracle sees it', async () => {
+  it('fails the run if only the oracle sees it', async () => {
     jest.spyOn(PendingChanges.prototype, 'remove').mockImplementation(() => {});
     const { verdict, checks, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
@@ -62,11 +62,11 @@ describe('a bug that no client sees', () => {
   });
 
   it('fails the run if it breaks an invariant', async () => {
-    jest.spyOn(Tombstones.prototype, 'removed').mockImplementation(() => {});
+    jest.spyOn(TrieNodes.prototype, 'setCount').mockImplementation(() => {});
     const { verdict, reasons } = await played('node-kill', 3);
     expect(verdict).toBe('fail');
     expect(reasons.join()).toMatch(
-      /node\d ended with exit code 1: InvariantError: invariant broken: the index of tombstones/,
+      /node\d ended with exit code 1: InvariantError: invariant broken: the top of the trie/,
     );
   });
 });
