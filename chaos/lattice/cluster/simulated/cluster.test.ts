@@ -1,5 +1,9 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
+import { jest } from '@jest/globals';
+import { PendingChanges } from '../../../../node/protocol/state/pending-changes.ts';
+import { TrieNodes } from '../../../../node/protocol/state/memory/trie-nodes.ts';
+import { failedIn } from '../../../plugin.ts';
 import { run } from '../../../core/run/run.ts';
 import { LATTICE } from '../../target.ts';
 import { SCENARIOS } from '../../scenarios/index.ts';
@@ -30,7 +34,7 @@ async function played(name: string, seed: number) {
 }
 
 describe('a scenario in the simulated backend', () => {
-  it.each(['p2p-cut', 'halves', 'node-kill', 'forced-modes'])('passes: %s', async (name) => {
+  it.each(['p2p-cut', 'halves', 'node-kill', 'forced-modes', 'clock-jump'])('passes: %s', async (name) => {
     const { verdict, reasons } = await played(name, 3);
     expect({ verdict, reasons }).toEqual({ verdict: 'pass', reasons: [] });
   });
@@ -43,6 +47,27 @@ describe('a scenario in the simulated backend', () => {
 
   it('proves nothing where the backend cannot play it', async () => {
     expect((await played('disk-full', 3)).verdict).toBe('unsupported');
+  });
+});
+
+describe('a bug inside a node', () => {
+  afterEach(() => jest.restoreAllMocks());
+
+  it('fails the run if only the oracle sees it', async () => {
+    jest.spyOn(PendingChanges.prototype, 'remove').mockImplementation(() => {});
+    const { verdict, checks, reasons } = await played('node-kill', 3);
+    expect(verdict).toBe('fail');
+    expect(failedIn({ checks })).toEqual(['stays-up']);
+    expect(reasons.join()).toMatch(/the oracle saw P8 broken/);
+  });
+
+  it('fails the run if it breaks an invariant', async () => {
+    jest.spyOn(TrieNodes.prototype, 'setCount').mockImplementation(() => {});
+    const { verdict, reasons } = await played('node-kill', 3);
+    expect(verdict).toBe('fail');
+    expect(reasons.join()).toMatch(
+      /node\d ended with exit code 1: InvariantError: invariant broken: the top of the trie/,
+    );
   });
 });
 
