@@ -20,6 +20,8 @@ const Pace = z.strictObject({
 export type Pace = z.infer<typeof Pace>;
 
 export const Settings = z.strictObject({
+  /** `bank`: an operator, tokens with roles, TLS and closed reads (cluster/bank.ts) */
+  setup: z.enum(['default', 'bank']).default('default'),
   clients: Pace.prefault({}),
   /** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
   'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),

@@ -7,6 +7,7 @@ import { checkersOf, describeEnvironment, specsOf } from '../plugin.ts';
 import type { Target } from '../plugin.ts';
 import { budgets, STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
 import { LATTICE_SCHEMA, workloadsOf } from './schema.ts';
+import { Settings } from './settings.ts';
 import { latticePreparationFor } from './faults/index.ts';
 import { TRANSLATIONS } from './portuguese.ts';
 import { GATE, readOwnScenario, SCENARIOS } from './scenarios/index.ts';
@@ -43,7 +44,15 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
       const prepare = latticePreparationFor(specsOf(schedule));
       const count = LATTICE_SCHEMA.layout(nodes).nodes.length;
       const { seed } = schedule;
-      const cluster = await openCluster(backend, { ...build, ...options, nodes: count, seed, prepare });
+      const { setup } = Settings.parse(schedule.settings);
+      const cluster = await openCluster(backend, {
+        setup,
+        ...build,
+        ...options,
+        nodes: count,
+        seed,
+        prepare,
+      });
       return {
         cluster,
         images: [nodeImageOf(build.checkout), prepare.firstImage].filter((image) => image !== undefined),

@@ -30,7 +30,7 @@ export interface Changes {
 }
 
 const COMPOSE_FILE = 'docker-compose.yml';
-const COPIED = [...INGREDIENTS, COMPOSE_FILE, 'client', 'ledger'];
+const COPIED = [...INGREDIENTS, COMPOSE_FILE, 'compose', 'client', 'ledger'];
 const execute = promisify(execFile);
 
 /** The copy, and what was built from it, exist until `use` has ended. Throws if a change does not apply. */

@@ -26,7 +26,9 @@ export async function answers(url: string): Promise<boolean> {
 export async function ask(url: string, limitMs: number): Promise<Answer> {
   return new Promise((resolve) => {
     let connected = false;
-    const request = http.get(`${url}/health`, { agent: false, timeout: limitMs }, (response) => {
+    // A node with TLS answers `/health` without it too.
+    const plain = url.replace('https:', 'http:');
+    const request = http.get(`${plain}/health`, { agent: false, timeout: limitMs }, (response) => {
       response.resume();
       resolve('answered');
     });
@@ -63,11 +65,12 @@ export async function tryWriteTo(
     : { isAccepted: false, answer: `${result.outcome}: ${result.reason}` };
 }
 
-async function asking<T>(
+export async function asking<T>(
   { url, apiToken }: Asked,
   question: (client: LatticeClient) => Promise<T>,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<T> {
-  const client = new LatticeClient(() => url, apiToken, { timeoutMs: TIMEOUT_MS });
+  const client = new LatticeClient(() => url, apiToken, { timeoutMs });
   try {
     return await question(client);
   } finally {

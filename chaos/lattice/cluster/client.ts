@@ -3,6 +3,7 @@
  * signed data, requests that are not repeated, and requests that are wrong on purpose.
  */
 import http from 'node:http';
+import https from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import type { z } from 'zod';
 import { LatticeClient as PublicClient } from '../../../client/index.ts';
@@ -111,13 +112,14 @@ const STATE = '/api/lattice/state';
 const STARTING = 'urn:aethel:problem:starting';
 /** The public client has a fixed endpoint, but a restart may change the node's address. */
 const ENDPOINT = 'http://node';
+const POOL = { keepAlive: true, maxSockets: 64 };
 
 export class LatticeClient implements NodeClient, HttpCalls {
   readonly http = this;
   readonly #url: () => string;
   readonly #token: string | null;
   readonly #timeoutMs: number;
-  readonly #agent = new http.Agent({ keepAlive: true, maxSockets: 64 });
+  readonly #agents = { http: new http.Agent(POOL), https: new https.Agent(POOL) };
 
   /** @param url read for every call, because a restart may change it */
   constructor(url: () => string, apiToken: string | null, options: { readonly timeoutMs: number }) {
@@ -270,8 +272,10 @@ export class LatticeClient implements NodeClient, HttpCalls {
     };
     try {
       const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-        const options = { method, headers, agent: this.#agent, timeout: this.#timeoutMs };
-        const sent = http.request(this.#url() + path, options, resolve).on('error', reject);
+        const url = this.#url();
+        const agent = this.#agents[url.startsWith('https:') ? 'https' : 'http'];
+        const options = { method, headers, agent, timeout: this.#timeoutMs };
+        const sent = http.request(url + path, options, resolve).on('error', reject);
         sent.on('timeout', () => sent.destroy(new Error('ECONNABORTED'))).end(body);
       });
       const [type = '', bytes] = [response.headers['content-type'], await buffer(response)];
@@ -284,7 +288,7 @@ export class LatticeClient implements NodeClient, HttpCalls {
   }
 
   close(): void {
-    this.#agent.destroy();
+    for (const agent of Object.values(this.#agents)) agent.destroy();
   }
 
   async #isFine(path: string): Promise<boolean> {

@@ -1,11 +1,14 @@
 /** What the lattice's three backends add to a cluster: how to talk to its nodes. */
 import type { Cluster, ClusterNode, ClusterOptions, Preparation } from '../../plugin.ts';
+import type { Bank } from './bank.ts';
 import type { NodeClient } from './client.ts';
 
 export interface LatticeCluster extends Cluster {
   readonly nodes: readonly LatticeNode[];
   /** bearer token of the write API; null where loopback may write without one */
   readonly apiToken: string | null;
+  /** the operator and the tokens; absent or null: the cluster is not set up as a bank */
+  readonly bank?: Bank | null;
   /** makes a client for a node without HTTP; absent: clients use the node's URL */
   readonly clientOf?: (node: LatticeNode) => NodeClient;
 }
@@ -37,6 +40,8 @@ export interface LatticeOptions extends ClusterOptions {
   readonly nodes: number;
   /** containers: the directory with docker-compose.yml and the node's source; default: this repository */
   readonly checkout?: string | undefined;
+  /** `bank`: see bank.ts; simulated nodes ignore it */
+  readonly setup?: 'default' | 'bank';
   /** default: no preparation */
   readonly prepare?: LatticePreparation;
   /** The zones of the first nodes, in their order. Default: no zones */

@@ -6,6 +6,7 @@ import type { StartReport } from './cluster.ts';
 
 export interface StartWatch {
   readonly url: () => string;
+  readonly apiToken: string | null;
   /** called between two requests; a string ends the watch */
   readonly over: () => Promise<string | null>;
   /** also the measurement error of a start time */
@@ -17,7 +18,7 @@ export interface StartWatch {
 export async function watchStart(
   watch: StartWatch,
 ): Promise<Omit<StartReport, 'launchedAt'> | string | null> {
-  const client = new LatticeClient(watch.url, null, { timeoutMs: START_ANSWER_LIMIT_MS });
+  const client = new LatticeClient(watch.url, watch.apiToken, { timeoutMs: START_ANSWER_LIMIT_MS });
   let answersAt: number | null = null;
   try {
     return await poll(async () => {

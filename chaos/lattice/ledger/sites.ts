@@ -5,7 +5,7 @@
  */
 import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { z } from 'zod';
@@ -27,6 +27,8 @@ export interface LedgerOptions {
   readonly cluster: {
     readonly nodes: readonly Pick<LatticeNode, 'name' | 'url'>[];
     readonly apiToken: string | null;
+    /** `authority`: of the nodes' TLS certificate, PEM */
+    readonly bank?: { readonly authority: string } | null;
   };
   /** by site: the names of its nodes */
   readonly sites: Readonly<Record<string, readonly string[]>>;
@@ -81,6 +83,7 @@ const PROGRAM = fileURLToPath(new URL('../../../ledger/main.ts', import.meta.url
 const START = { everyMs: 50, budgetMs: 60_000 };
 const ANSWER_LIMIT_MS = 10_000;
 const OUTPUT_BYTES_MAX = 2 ** 30;
+const AUTHORITY_FILE = 'lattice-ca.pem';
 
 export class Ledger {
   /** has genesis.json, the keys, the token and the logs */
@@ -140,7 +143,7 @@ export class Ledger {
       const child = execFile(
         process.execPath,
         args,
-        { maxBuffer: OUTPUT_BYTES_MAX },
+        { maxBuffer: OUTPUT_BYTES_MAX, env: environmentIn(this.directory) },
         (_error, stdout, stderr) => resolve({ exitCode: child.exitCode, output: stdout + stderr }),
       );
       child.stdin?.on('error', () => undefined).end(input);
@@ -167,6 +170,7 @@ export class Ledger {
     signal?.throwIfAborted();
     if (exitCode !== 0) throw new NodeStartError('the ledger', 'init failed', output);
     writeFileSync(path.join(this.directory, 'lattice.token'), cluster.apiToken ?? '', { mode: 0o600 });
+    if (cluster.bank) writeFileSync(path.join(this.directory, AUTHORITY_FILE), cluster.bank.authority);
     for (const node of cluster.nodes.filter(({ name }) => Object.values(sites).flat().includes(name))) {
       const proxy = new TcpProxy(() => addressOf(node));
       this.#proxies.set(node.name, proxy);
@@ -179,7 +183,8 @@ export class Ledger {
 
   #latticeArgs(site: string): readonly string[] {
     const { cluster, sites } = this.#options;
-    const urls = (sites[site] ?? []).map((node) => `http://127.0.0.1:${this.#proxies.get(node)?.port}`);
+    const scheme = cluster.bank ? 'https' : 'http';
+    const urls = (sites[site] ?? []).map((node) => `${scheme}://127.0.0.1:${this.#proxies.get(node)?.port}`);
     const token = ['--lattice-token-file', path.join(this.directory, 'lattice.token')];
     return ['--witness', ...urls, ...(cluster.apiToken === null ? [] : token)];
   }
@@ -219,7 +224,12 @@ export class LedgerProcess {
   async start(): Promise<void> {
     const log = openSync(this.#logFile, 'a');
     // A terminal's Ctrl-C reaches only the lab, and the IPC channel ends the process if the lab dies.
-    const child = spawn(process.execPath, this.#args, { detached: true, stdio: ['ignore', log, log, 'ipc'] });
+    const env = environmentIn(path.dirname(this.#logFile));
+    const child = spawn(process.execPath, this.#args, {
+      env,
+      detached: true,
+      stdio: ['ignore', log, log, 'ipc'],
+    });
     closeSync(log);
     this.#child = child.on('exit', (exitCode) => {
       if (this.#child !== child) return;
@@ -272,6 +282,11 @@ export class LedgerProcess {
   #log(): string {
     return readFileSync(this.#logFile, 'utf8');
   }
+}
+
+function environmentIn(directory: string): NodeJS.ProcessEnv {
+  const file = path.join(directory, AUTHORITY_FILE);
+  return { ...process.env, ...(existsSync(file) && { NODE_EXTRA_CA_CERTS: file }) };
 }
 
 function addressOf(node: Pick<LatticeNode, 'url'>): { readonly host: string; readonly port: number } {

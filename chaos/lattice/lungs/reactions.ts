@@ -97,8 +97,10 @@ async function forgetDeparted(context: Context): Promise<void> {
     members.map(async (member, i) => {
       const known = [...(statuses[i]?.peers ?? []), ...(statuses[i]?.members?.absent ?? [])];
       const departed = [...new Set(known.map(({ peer_id: id }) => id))].filter((id) => !present.has(id));
+      if (departed.length === 0) return;
       const body = JSON.stringify({ word: 'forget', members: departed });
-      if (departed.length > 0) await ask(context, member, '/api/lattice/members', { method: 'POST', body });
+      await (cluster.bank?.tell('forget', departed, [member.node]) ??
+        ask(context, member, '/api/lattice/members', { method: 'POST', body }));
     }),
   );
 }

@@ -21,6 +21,7 @@ import {
   Serial,
 } from '../../../plugin.ts';
 import type { Capability, Changes, Inspection, NetworkHooks, Replica } from '../../../plugin.ts';
+import { Bank } from '../bank.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
 import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import {
@@ -42,6 +43,7 @@ const WAVE = 5;
 const EARLY_CHECKS = { start_period: '60s', start_interval: '500ms' };
 /** Its name in docker-compose.yml. */
 const STATE_VOLUME = 'state';
+const BANK_OVERLAYS = ['compose/operator.yml', 'compose/tokens.yml', 'compose/tls.yml'];
 /** See guest.Dockerfile. */
 const GUEST_SOURCE = '/source';
 
@@ -74,6 +76,7 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
 }
 
 export class ContainerCluster extends ComposeCluster<LatticeContainer> implements LatticeCluster {
+  readonly bank: Bank | null;
   readonly apiToken: string | null;
   readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly isAdopted: boolean = false;
@@ -95,7 +98,8 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     project?: string,
   ) {
     super(engine, options.runId, project);
-    this.apiToken = apiToken;
+    this.bank = options.setup === 'bank' ? new Bank() : null;
+    this.apiToken = this.bank?.apiToken ?? apiToken;
     this.image = nodeImageOf(options.checkout);
     this.#options = options;
   }
@@ -116,25 +120,32 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
 
   async open(): Promise<void> {
     const { nodes: count, checkout = CHECKOUT, prepare, signal, progress } = this.#options;
-    const file = path.join(checkout, 'docker-compose.yml');
+    const { bank } = this;
+    const names = ['docker-compose.yml', ...(bank === null ? [] : BANK_OVERLAYS)];
+    const files = names.map((name) => path.join(checkout, name));
     const images = await this.engine.container.dockerode.listImages();
     this.#localImages = new Set(images.flatMap(({ RepoTags }) => RepoTags ?? []));
     if ((prepare?.disks?.nodesMin ?? 0) >= count) this.#sharedDisk = await this.disks.create();
     await this.up({
-      files: [file],
-      override: this.#overrideOf(file),
+      files,
+      override: this.#overrideOf(files),
       // Every variable of the file is set, so that neither the user's shell nor a .env changes the run.
       env: {
         AETHEL_TAG: this.image.split(':')[1] ?? '',
         AETHEL_PORTS: '0',
-        AETHEL_API_TOKEN: this.apiToken ?? '',
+        AETHEL_API_TOKEN: bank === null ? (this.apiToken ?? '') : '',
         AETHEL_API_READS: '',
         AETHEL_LOG_LEVEL: '',
         AETHEL_LOG_FORMAT: '',
+        ...bank?.env,
       },
       scale: { [LATTICE_SERVICE]: Math.min(count, AT_ONCE_MAX) },
       beforeStart: async () => {
         this.#template = (await this.nodes[0]?.inspect()) ?? null;
+        if (bank !== null) {
+          const script = 'umask 077; printf %s "$0" >"$AETHEL_API_TOKENS_FILE"';
+          await this.#runInit('tokens', { entrypoint: ['sh', '-c', script], command: [bank.tokensFile] });
+        }
         if (prepare?.clocks === true) await lendClocks(this.engine, this.runId, this.#clocks);
         await allOrFirstError(this.nodes.map((node) => this.#prepare(node)));
       },
@@ -146,7 +157,9 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
       if (!(error instanceof BadFileError) || said === undefined) throw error;
       throw new NodeStartError('a node', error.message.split('\n', 1)[0] ?? '', said);
     });
+    bank?.trust((await this.nodes[0]?.inside('cat /run/aethel/ca.pem')) ?? '');
     await allOrFirstError(this.nodes.map((node) => node.untilServing()));
+    await bank?.admitFirst(this.nodes);
     while (this.nodes.length < count) {
       signal?.throwIfAborted();
       progress?.(`${this.nodes.length} nodes answer`);
@@ -169,14 +182,15 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   }
 
   /** As `docker compose run --rm init key STEP`. @returns the keys by fingerprint, the one in use first */
-  async changeKey(step: KeyStep): Promise<string> {
+  changeKey(step: KeyStep): Promise<string> {
+    return this.#runInit(`key-${step}`, { command: ['key', step] });
+  }
+
+  async #runInit(name: string, changes: Changes): Promise<string> {
     const init = await this.engine.container.getById(`${this.project}-init-1`).inspect();
-    const job = await cloneContainer(this.engine, init, {
-      name: `${this.project}-key`,
-      command: ['key', step],
-    });
+    const job = await cloneContainer(this.engine, init, { ...changes, name: `${this.project}-${name}` });
     const { code, output } = await runToEnd(job);
-    if (code !== 0) throw new FaultError(`key ${step}: ${output}`);
+    if (code !== 0) throw new FaultError(`${name}: ${output}`);
     return output;
   }
 
@@ -200,12 +214,14 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   }
 
   /** All that the lab adds to the compose file: its labels, earlier health checks, and what the caller asked for. */
-  #overrideOf(file: string): object {
+  #overrideOf(files: readonly string[]): object {
     const { env: environment = {}, prepare } = this.#options;
     const labels = labelsOf(this.runId);
-    const project = parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>;
+    const parts = files.map((file) => parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>);
     const labelled = (section: string): object =>
-      Object.fromEntries(Object.keys(project[section] ?? {}).map((name) => [name, { labels }]));
+      Object.fromEntries(
+        parts.flatMap((part) => Object.keys(part[section] ?? {})).map((name) => [name, { labels }]),
+      );
     const node = { labels, environment, image: prepare?.firstImage, healthcheck: EARLY_CHECKS };
     return {
       services: { ...labelled('services'), [LATTICE_SERVICE]: node },

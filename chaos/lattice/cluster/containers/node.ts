@@ -19,6 +19,7 @@ import type {
   StopReport,
 } from '../../../plugin.ts';
 import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
+import type { Bank } from '../bank.ts';
 import { isCrash } from '../crash.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
@@ -30,6 +31,7 @@ export const STATE_ROOT = '/var/lib/aethel';
 
 export interface LatticeModules extends NodeModules {
   readonly apiToken: string | null;
+  readonly bank: Bank | null;
   readonly nodes: readonly LatticeContainer[];
   /** The lab runs in the nodes' network, and their containers are somebody else's. */
   readonly isAdopted: boolean;
@@ -63,7 +65,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     const { host, port } = this.#lattice.isAdopted
       ? { host: this.address, port: HTTP_PORT }
       : this.endpoint('http');
-    return (this.#url = `http://${host}:${port}`);
+    return (this.#url = `${this.#lattice.bank === null ? 'http' : 'https'}://${host}:${port}`);
   }
 
   override get clientRole(): string {
@@ -109,14 +111,14 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
 
   /** @throws NodeStartError, FaultError */
   async untilServing(): Promise<StartReport> {
-    const { apiToken, nodes, isAdopted } = this.#lattice;
+    const { apiToken, bank, nodes, isAdopted } = this.#lattice;
     const patience = patienceAmong(nodes.length);
     const url = this.isUp ? this.url : this.#url;
     const over = async (): Promise<string | null> => {
       if (this.isAbandoned) return ABANDONED;
       return this.#phase === 'failed' || !this.isUp ? 'it ended' : null;
     };
-    const seen = (await over()) ?? (await watchStart({ url: () => url, over, ...patience }));
+    const seen = (await over()) ?? (await watchStart({ url: () => url, apiToken, over, ...patience }));
     if (seen === ABANDONED) return this.#started;
     if (seen === null || typeof seen === 'string') {
       // Its restart policy would keep trying.
@@ -127,6 +129,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     this.#phase = 'served';
     this.#started = { launchedAt: this.launchedAt, ...seen };
     if (!this.#isPinned && !isAdopted) this.#noteSlot(await slotOf({ url, apiToken }));
+    await bank?.admitNewcomers(nodes);
     return this.#started;
   }
 

@@ -5,11 +5,12 @@
  */
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { Bank } from '../bank.ts';
 import { TcpProxy } from './proxy.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
@@ -61,7 +62,8 @@ interface Place {
 
 export class ProcessCluster implements LatticeCluster {
   readonly backend = 'processes';
-  readonly apiToken = null;
+  readonly bank: Bank | null;
+  readonly apiToken: string | null;
   readonly portRoles = Object.keys(LATTICE_PORTS);
   readonly network: Network;
   readonly runId: string;
@@ -74,10 +76,13 @@ export class ProcessCluster implements LatticeCluster {
   readonly #links: Link[] = [];
   readonly links: Links;
   readonly #reaper: Reaper;
+  #bankEnv: Readonly<Record<string, string>> = {};
   #closed: Promise<CloseReport> | null = null;
 
   constructor(options: ProcessClusterOptions) {
     this.#options = options;
+    this.bank = options.setup === 'bank' ? new Bank() : null;
+    this.apiToken = this.bank?.apiToken ?? null;
     this.runId = options.runId;
     this.directory = path.join(os.tmpdir(), DIRECTORY_PREFIX + options.runId);
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
@@ -99,11 +104,13 @@ export class ProcessCluster implements LatticeCluster {
 
   async open(): Promise<void> {
     const { nodes: count, httpPorts = [] } = this.#options;
+    if (this.bank !== null) await this.#secure(this.bank);
     const ports = await freePorts(count * 2);
     for (let i = 0; i < count; i += 1) {
       await this.#add({ httpPort: httpPorts[i] ?? at(ports, i), p2pPort: at(ports, count + i) });
     }
     await Promise.all(this.#nodes.map((node) => node.start()));
+    await this.bank?.admitFirst(this.#nodes);
   }
 
   close(): Promise<CloseReport> {
@@ -151,8 +158,26 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   /** @returns the keys by fingerprint, as the node's `key` command prints them */
-  async changeKey(step: KeyStep): Promise<string> {
-    const words = [MAIN, 'key', step, '--file', this.#keyFile];
+  changeKey(step: KeyStep): Promise<string> {
+    return this.#aethel('key', step, '--file', this.#keyFile);
+  }
+
+  /** Makes the files and settings of docs/how-to/secure.md, "Without compose". */
+  async #secure(bank: Bank): Promise<void> {
+    const file = (name: string): string => path.join(this.directory, name);
+    writeFileSync(file('api.tokens'), bank.tokensFile, { mode: 0o600 });
+    await this.#aethel('tls', 'init', '--authority', file('authority'), '--out', this.directory);
+    bank.trust(readFileSync(file('ca.pem'), 'utf8'));
+    this.#bankEnv = {
+      ...bank.env,
+      AETHEL_API_TOKENS_FILE: file('api.tokens'),
+      AETHEL_TLS_CERT_FILE: file('node.pem'),
+      AETHEL_TLS_KEY_FILE: file('node.pem'),
+    };
+  }
+
+  async #aethel(...command: readonly string[]): Promise<string> {
+    const words = [MAIN, ...command];
     // Run in the cluster's directory, so that a .env in the lab's working directory does not apply.
     const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: this.directory });
     return stdout;
@@ -170,6 +195,8 @@ export class ProcessCluster implements LatticeCluster {
       env: () => ({ ...this.#envOf(name), ...(guest?.env ?? this.#options.mainEnv) }),
       portOf: (role) => (role === 'http' || role === 'p2p' ? this.#placeOf(name)[`${role}Port`] : undefined),
       move: () => this.#move(name),
+      bank: this.bank,
+      onServing: async () => this.bank?.admitNewcomers(this.#nodes),
       onChange: () => this.#writeRunFile(),
       onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),
     });
@@ -222,6 +249,7 @@ export class ProcessCluster implements LatticeCluster {
       AETHEL_STATE_DIR: path.join(this.directory, name, 'state'),
       AETHEL_CLUSTER_KEY_FILE: this.#keyFile,
       AETHEL_LAB_REDIRECT: this.#redirectFile(name),
+      ...this.#bankEnv,
       ...this.#options.env,
     };
   }

@@ -21,6 +21,7 @@ import type {
   StateChecksums,
   StopReport,
 } from '../../../plugin.ts';
+import type { Bank } from '../bank.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 import { watchStart } from '../watch-start.ts';
 
@@ -45,6 +46,9 @@ interface ProcessNodeOptions {
   readonly portOf: (role: string) => number | undefined;
   /** assigns another address, which applies from the next start */
   readonly move: () => Promise<void>;
+  readonly bank: Bank | null;
+  /** a start ends when this has resolved */
+  readonly onServing: () => Promise<void>;
   readonly onChange: () => void;
   readonly onDeath: (death: Death) => void;
 }
@@ -72,7 +76,7 @@ export class ProcessNode implements LatticeNode {
   }
 
   get url(): string {
-    return `http://127.0.0.1:${this.endpoint().port}`;
+    return `${this.#options.bank === null ? 'http' : 'https'}://127.0.0.1:${this.endpoint().port}`;
   }
 
   endpoint(role = 'http'): Endpoint {
@@ -121,6 +125,7 @@ export class ProcessNode implements LatticeNode {
 
     const seen = await watchStart({
       url: () => this.url,
+      apiToken: this.#options.bank?.apiToken ?? null,
       over: async () =>
         this.#child === child ? null : `it ended with ${child.exitCode ?? child.signalCode}`,
       everyMs: LOOK_EVERY_MS,
@@ -129,6 +134,7 @@ export class ProcessNode implements LatticeNode {
     if (typeof seen === 'object' && seen !== null) {
       this.#started = { launchedAt, ...seen };
       this.#serves = this.#child === child;
+      await this.#options.onServing();
       return this.#started;
     }
     const reason = seen ?? `it does not serve within ${START_BUDGET_MS} ms`;
