@@ -49,6 +49,13 @@ export const TRANSLATIONS: Translations = {
   'all nodes end with one root and the same values':
     'todos os nós terminam com uma só raiz e os mesmos valores',
   "every node's root matches its entries": 'a raiz de cada nó corresponde a seus registros',
+  'exactly the callers with the right may write and operate': 'só quem tem o direito pode escrever e operar',
+  'exactly the callers with the right may read': 'só quem tem o direito pode ler',
+  'a revoked member neither gets nor spreads new records':
+    'um membro revogado não recebe nem espalha registros novos',
+  'the operator revokes a member: it gets no new record, and none of its own is accepted':
+    'o operador revoga um membro: ele não recebe registros novos, e nenhum dos seus é aceito',
+  'member revoked': 'membro revogado',
   'non-members are rejected': 'quem não é membro é recusado',
   'sync_mode names the lung that carries data': 'sync_mode indica o pulmão que transporta os dados',
   'no write fails': 'nenhuma escrita falha',
@@ -88,8 +95,8 @@ export const TRANSLATIONS: Translations = {
     'força pulmões e corta o último de um nó: cada um informa seu modo, e as escritas o usam',
   'splits the cluster, then isolates a node: it reports NONE, all take writes, conflicts are kept':
     'divide o cluster, depois isola um nó: ele informa NONE, todos aceitam escritas, conflitos são mantidos',
-  'tries both lungs and the API without a secret, then a member forges records: all is refused':
-    'tenta os dois pulmões e a API sem segredo, depois um membro forja registros: tudo é recusado',
+  'tries both lungs without the cluster key, then a member forges records: all is refused':
+    'tenta os dois pulmões sem a chave do cluster, depois um membro forja registros: tudo é recusado',
   'one more member joins and lies in many ways: nothing is lost, and the others agree and serve':
     'mais um membro entra e mente de vários modos: nada se perde, e os demais concordam e atendem',
   'drops a fifth of all packets of two nodes: every write still arrives':

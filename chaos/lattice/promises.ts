@@ -14,7 +14,7 @@ export const PROMISES = {
   P5: { says: 'no conflict is swallowed' },
   P6: {
     says: 'only members take part',
-    gap: 'only one member lies; no member is revoked (`test/lab/adversaries` does that)',
+    gap: 'only one member lies',
   },
   P7: { says: 'bad input changes nothing' },
   P8: { says: 'a root means something' },
@@ -24,7 +24,7 @@ export const PROMISES = {
   },
   P10: {
     says: 'traffic and reads are private',
-    gap: 'only the traffic between members is checked; closed reads and TLS of the API are not',
+    gap: 'client certificates, and the refusal of clients without TLS, are not checked',
   },
 };
 

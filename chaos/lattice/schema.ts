@@ -4,6 +4,7 @@ import { problemOfActions } from './lungs/actions.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
 import { ledgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
+import { requestsWorkload } from './requests/workload.ts';
 import { storeWorkload } from './store/workload.ts';
 import { Settings } from './settings.ts';
 
@@ -22,5 +23,5 @@ export const LATTICE_SCHEMA: TargetSchema = {
 
 /** @param ledger another program than this checkout's ledger */
 export function workloadsOf(ledger?: string): readonly Workload[] {
-  return [storeWorkload, lungsWorkload, ledgerWorkload(ledger)];
+  return [storeWorkload, requestsWorkload, lungsWorkload, ledgerWorkload(ledger)];
 }

@@ -137,6 +137,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
     if (context.isForMember(response)) return next();
     modules.began?.(request);
     const isRead = request.method === 'GET' || request.method === 'HEAD';
+    // mutation point: check-reader
     if (isRead && !isOpen(request.path)) checks.assertReader(request, request.path);
     next();
   });

@@ -208,7 +208,21 @@ export const MUTANTS: readonly Mutant[] = [
     promise: 'P6',
     edits: [{ point: 'check-writer', code: () => 'return WITHOUT_TOKENS;' }],
     scenario: 'intruder',
-    caughtBy: 'members-only',
+    caughtBy: 'write-access',
+  },
+  {
+    name: 'with closed reads, an anonymous watch streams all data',
+    promise: 'P10',
+    edits: [{ point: 'check-reader', code: (it) => `if (!request.path.endsWith('/watch')) ${it}` }],
+    scenario: 'revocation',
+    caughtBy: 'read-access',
+  },
+  {
+    name: 'a revoked member goes on replicating',
+    promise: 'P6',
+    edits: [{ point: 'is-outsider', code: () => 'return false;' }],
+    scenario: 'revocation',
+    caughtBy: 'revoked-stays-out',
   },
   {
     name: 'checks no signature',

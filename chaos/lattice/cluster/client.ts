@@ -73,8 +73,6 @@ export interface NodeClient {
 }
 
 export interface HttpCalls {
-  /** whether writes need a token */
-  readonly hasToken: boolean;
   watch(prefix: string, signal: AbortSignal): AsyncIterable<Change>;
   /** @throws NodeUnreachableError */
   send(request: RawRequest): Promise<Answer>;
@@ -86,6 +84,8 @@ export interface RawRequest {
   readonly method?: string;
   readonly body?: string | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
+  /** default: the client's own; null: none */
+  readonly token?: string | null;
 }
 
 interface Answer {
@@ -93,7 +93,7 @@ interface Answer {
   readonly status: number;
   /** Content-Type */
   readonly type: string;
-  /** parsed JSON, text, or the bytes of a backup */
+  /** parsed JSON, text, or the bytes of a backup; of a stream of events only the beginning */
   readonly data: unknown;
 }
 
@@ -126,10 +126,6 @@ export class LatticeClient implements NodeClient, HttpCalls {
     this.#url = url;
     this.#token = apiToken;
     this.#timeoutMs = options.timeoutMs;
-  }
-
-  get hasToken(): boolean {
-    return this.#token !== null;
   }
 
   /** It keeps no session: the node must show a client's own writes without being told of them. */
@@ -263,10 +259,11 @@ export class LatticeClient implements NodeClient, HttpCalls {
     path,
     body,
     method = body === undefined ? 'GET' : 'POST',
+    token = this.#token,
     ...request
   }: RawRequest): Promise<Answer> {
     const headers = {
-      ...(this.#token !== null && { authorization: `Bearer ${this.#token}` }),
+      ...(token !== null && { authorization: `Bearer ${token}` }),
       ...(body !== undefined && { 'content-type': 'application/json' }),
       ...request.headers,
     };
@@ -278,7 +275,8 @@ export class LatticeClient implements NodeClient, HttpCalls {
         const sent = http.request(url + path, options, resolve).on('error', reject);
         sent.on('timeout', () => sent.destroy(new Error('ECONNABORTED'))).end(body);
       });
-      const [type = '', bytes] = [response.headers['content-type'], await buffer(response)];
+      const type = response.headers['content-type'] ?? '';
+      const bytes = await (type.includes('event-stream') ? firstChunkOf(response) : buffer(response));
       const data = type.includes('backup') ? bytes : jsonOrText(bytes.toString());
       return { path, status: response.statusCode ?? 0, type, data };
     } catch (error) {
@@ -294,6 +292,11 @@ export class LatticeClient implements NodeClient, HttpCalls {
   async #isFine(path: string): Promise<boolean> {
     return (await this.send({ path }).catch(() => null))?.status === 200;
   }
+}
+
+async function firstChunkOf(response: AsyncIterable<Buffer>): Promise<Buffer> {
+  for await (const chunk of response) return chunk;
+  return Buffer.alloc(0);
 }
 
 function keyPath(key: string): string {

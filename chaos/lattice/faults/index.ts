@@ -6,6 +6,7 @@ import { lungsOf } from '../cluster/lungs.ts';
 import { liar } from './liar.ts';
 import { newKey } from './new-key.ts';
 import { p2pPortTaken } from './p2p-port-taken.ts';
+import { revocation } from './revocation.ts';
 import { scale } from './scale.ts';
 import { upgrade } from './upgrade.ts';
 
@@ -20,6 +21,7 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
   upgrade,
   newKey,
   liar,
+  revocation,
   p2pPortTaken,
 ];
 
@@ -28,7 +30,7 @@ export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePrepa
   const origins = specs.map((spec) => (spec.kind === upgrade.name ? spec['from'] : undefined));
   return {
     ...preparationFor(LATTICE_FAULTS, specs),
-    guests: specs.some(({ kind }) => kind === liar.name),
+    guests: specs.some(({ kind }) => kind === liar.name || kind === revocation.name),
     firstImage: origins.find((from) => typeof from === 'string'),
   };
 }

@@ -43,7 +43,7 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
       }
     },
   },
-  /** somebody without the cluster's key or the API token tries both lungs and the API of the node */
+  /** somebody without the cluster's key tries both lungs of the node */
   intrude: {
     fields: {},
     needsPorts: true,

@@ -34,6 +34,7 @@ export const GATE: readonly { readonly scenario: Scenario; readonly quick: boole
 /** The last five compute their steps, so they are written in TypeScript. */
 const MORE = [
   ...['clock-jump', 'crowd', 'dns-gone', 'far-sites', 'loss', 'rolling-restart'].map(shipped),
+  shipped('revocation'),
   busyMachine,
   ledgerRandom,
   liar,

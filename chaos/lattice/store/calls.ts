@@ -33,8 +33,6 @@ export const STORE = {
       w,
       /** a condition: the key has the version of this write; null: it has no value */
       expects: label.optional(),
-      /** what is wrong with the request, on purpose */
-      invalid: ShortText.optional(),
     },
     { acks: z.number() },
   ),

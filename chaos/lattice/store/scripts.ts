@@ -3,7 +3,6 @@
  * alone afterwards, so the final state shows the result of every run. Scripts expect nothing: the model judges.
  */
 import { EXPIRY_PREFIX, LARGE } from '../keys.ts';
-import { sendBadInput } from './bad-input.ts';
 import type { Range } from '../../../client/index.ts';
 import type { Member } from '../member.ts';
 import { foundOf } from './recorder.ts';
@@ -159,14 +158,6 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
       await run.delete(here, local);
       await run.get(here, remote);
     });
-  },
-
-  async 'bad-input/'(run) {
-    const { here } = run;
-    if (here.client.http === null) return;
-    await run.put(here, run.key());
-    await sendBadInput(run, here.client.http);
-    await run.get(here, run.key());
   },
 };
 

@@ -16,7 +16,6 @@ export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
     readonly ttlMs?: number | undefined;
     readonly w?: 'majority' | 'all' | undefined;
     readonly expects?: string | null | undefined;
-    readonly invalid?: string | undefined;
     readonly acks?: number | undefined;
     readonly status?: number | undefined;
     /** an earlier try may have written too */

@@ -1,13 +1,12 @@
 /**
- * P6: an intruder reaches every port, but has neither the cluster's key nor the API token. Each kind of attempt is then
- * repeated with the right secret, as a control: a node that turns everybody away proves nothing.
+ * P6: an intruder reaches every port, but does not have the cluster's key. Each kind of attempt is then repeated with
+ * the right key, as a control: a node that turns everybody away proves nothing.
  */
 import { randomBytes } from 'node:crypto';
-import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
 import { clusterKeyOf, dial } from '../wire.ts';
 import type { Member } from '../../member.ts';
 import { GREETING, greetingOf, noiseMessage1, lungKeysOf, NONCE_BYTES } from './handshakes.ts';
-import { ask, keyPath, putOf, recorder } from './probe.ts';
+import { ask, recorder } from './probe.ts';
 import type { Context } from '../../context.ts';
 
 const REJECTED = ['401', '403'];
@@ -67,27 +66,4 @@ export async function intrude(context: Context, victim: Member): Promise<void> {
     found: await greet(right.p2p),
     isControl: true,
   });
-
-  // Without a token, a node takes writes from its own machine only. This header says that they come from elsewhere.
-  const stranger = { 'content-type': 'application/json', 'x-forwarded-for': '192.0.2.1' };
-  const path = keyPath(`${TRIAL_KEYS}intruder/${victim.node.name}`);
-  for (const headers of [stranger, { ...stranger, authorization: 'Bearer guessed' }])
-    for (const [target, init] of [
-      [path, putOf(1)],
-      [path, { method: 'DELETE' }],
-      [
-        '/api/lattice/state',
-        { method: 'POST', body: JSON.stringify({ entries: [{ key: `${TRIAL_KEYS}intruder`, value: 1 }] }) },
-      ],
-      ['/api/lattice/sync/switch?mode=auto', { method: 'POST' }],
-    ] as const) {
-      const { status } = await ask(context, victim, target, { ...init, headers });
-      record({
-        what: `${init.method} ${target} without the API token`,
-        wanted: REJECTED,
-        found: status,
-      });
-    }
-  const { status } = await ask(context, victim, path, putOf(1));
-  record({ what: 'a write with the API token', wanted: ['200', '201'], found: status, isControl: true });
 }

@@ -33,7 +33,7 @@ export function recorder({ history }: Context, { node }: Member, check: Probe['c
 /** Sends one request, with the API token unless `init` has headers of its own. */
 export async function ask(
   { cluster }: Context,
-  { node }: Member,
+  { node }: Pick<Member, 'node'>,
   path: string,
   init: RequestInit = {},
 ): Promise<Answer> {

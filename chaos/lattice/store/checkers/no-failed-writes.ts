@@ -24,7 +24,7 @@ class NoFailedWrites implements Checking {
     if (write === undefined) return;
     const { node, outcome, call } = write;
     if (outcome === 'ok') this.#succeeded += 1;
-    else if (call.w === undefined && call.invalid === undefined && call.status !== 404 && call.status !== 412)
+    else if (call.w === undefined && call.status !== 404 && call.status !== 412)
       this.#failed.push({
         what: `a write on ${node} failed: ${op.error ?? ''}`,
         at: op.time,

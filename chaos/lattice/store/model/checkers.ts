@@ -9,7 +9,7 @@ export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Pr
   name,
   claim: PROPERTIES[name].claim,
   promises: PROPERTIES[name].promises,
-  needsRealNodes: name === 'watch' || name === 'bad-input',
+  needsRealNodes: name === 'watch',
   begin: (_nodes, share) => {
     const model = share(StoreModel);
     return { add: () => {}, verdict: () => findingOf(name, model) };

@@ -3,7 +3,6 @@ import type { End } from '../../../../test/support/lab/story.ts';
 import { CheckerSet } from '../../../core/checker.ts';
 import { isolate, oneWay } from '../../../core/grudges.ts';
 import { MODEL_CHECKERS } from './checkers.ts';
-import { LAB } from '../../../core/history/events.ts';
 import { OBSERVED } from '../../observations.ts';
 
 const UNKNOWN: End = { type: 'info', error: 'no answer' };
@@ -133,14 +132,6 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
       s.lines.push({ ...OBSERVED.entries.op([{ key: 'k', records, listed }], 'a'), time: END });
     },
   ],
-  [
-    'bad-input',
-    'bad input crashes the node',
-    (s) => {
-      s.write('a', 100, 'k', 2, { invalid: 'w=0' }, UNKNOWN);
-      s.lines.push({ ...LAB.died.op({ exitCode: 1, said: '' }, 'a'), time: 200 });
-    },
-  ],
   ['no-invented-values', 'a key that nobody wrote', (s) => s.finish(END, { k: ['1'], x: ['2'] })],
   ['no-invented-values', 'a value that nobody wrote', (s) => s.read('b', 100, 'k', ['2'])],
   ['no-invented-values', 'a delete that nobody made', (s) => s.finish(END, { k: [null, '1'] })],
@@ -148,21 +139,6 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
     'no-invented-values',
     'a refused write',
     (s) => (s.write('a', 100, 'k', 2, {}, refusal(503)), s.read('a', 200, 'k', ['2'])),
-  ],
-  [
-    'bad-input',
-    'bad input is accepted',
-    (s) => s.write('a', 100, 'k', 2, { invalid: 'w=0' }, { ...UNKNOWN, status: 200 }),
-  ],
-  [
-    'bad-input',
-    'bad input gets a 500',
-    (s) => s.write('a', 100, 'k', 2, { invalid: 'w=0' }, { ...UNKNOWN, status: 500 }),
-  ],
-  [
-    'bad-input',
-    'bad input is refused and written',
-    (s) => (s.write('a', 100, 'k', 2, { invalid: 'w=0' }, refusal(400)), s.read('a', 200, 'k', ['2'])),
   ],
   [
     'expiry',

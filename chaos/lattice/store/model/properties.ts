@@ -19,11 +19,6 @@ export const PROPERTIES = {
     promises: [],
     needs: ['write'],
   },
-  'bad-input': {
-    claim: 'bad input gets a 4xx problem and changes nothing',
-    promises: ['P7'],
-    needs: ['bad-input'],
-  },
   'monotonic-reads': {
     claim: 'no node shows an older value after a newer one',
     promises: [],
@@ -64,7 +59,6 @@ export const SITUATIONS = {
   majority: 'a write with w=majority',
   all: 'a write with w=all',
   conflict: 'a provably concurrent write',
-  'bad-input': 'a refusal of bad input',
   overwrite: 'a read after an overwrite',
   expired: 'a value that has expired',
   unexpired: 'a value before its expiry',

@@ -5,7 +5,7 @@
  */
 import { isReserved } from '../../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { Calls, LAB } from '../../../plugin.ts';
+import { Calls } from '../../../plugin.ts';
 import type { Call, CallOf, Op, OpOf, Violation } from '../../../plugin.ts';
 import { FaultWindows } from '../../windows.ts';
 import { writesOf } from '../writes.ts';
@@ -22,8 +22,6 @@ import type { Found } from '../calls.ts';
 
 /** Each member has had its turn to end a value by then (ADR 59). */
 const EXPIRY_LIMIT_MS = 10_000;
-/** The engine may report the end of a node this much later. */
-const DEATH_TOLD_MS = 5_000;
 const VIOLATIONS_MAX = 1_000;
 
 type Place = { readonly at: number; readonly node: string };
@@ -41,7 +39,6 @@ export class StoreModel {
   readonly #keys = new Map<string, KeyModel>();
   /** in the order of their ends */
   readonly #reads: Read[] = [];
-  readonly #deaths: OpOf<typeof LAB.died>[] = [];
   /** batches of puts */
   readonly #batches: (readonly Write[])[] = [];
   /** checks of whole answers, for when all faults are known */
@@ -60,7 +57,6 @@ export class StoreModel {
     const call = this.#calls.add(op);
     this.#wrote(writesOf(call));
     if (call !== null) this.#ended(call);
-    if (LAB.died.is(op)) this.#deaths.push(op);
     if (OBSERVED.seen.is(op)) {
       const model = this.#keys.get(op.value);
       for (const write of model?.writes ?? [])
@@ -194,7 +190,7 @@ export class StoreModel {
   /** The answer to a write says something about the key too, and about the members. */
   #judgeAnswer(write: Write, model: KeyModel, faults: Faults): void {
     const { key, node, value, outcome, invokedAt, endedAt, call } = write;
-    const { expects, status = 0, invalid } = call;
+    const { expects, status = 0 } = call;
     const place = { node, at: invokedAt };
     const others = model.writes.filter(
       (one) => one !== write && one.outcome !== 'fail' && one.invokedAt <= endedAt,
@@ -214,15 +210,7 @@ export class StoreModel {
         );
     };
 
-    if (invalid !== undefined) {
-      const hasCrashed = this.#deaths.some(
-        (one) => one.node === node && one.time > invokedAt && one.time < invokedAt + DEATH_TOLD_MS,
-      );
-      if (outcome === 'fail') this.#tried('bad-input');
-      else if (status === 0 && hasCrashed) this.#object('bad-input', `${node} crashed on: ${invalid}`, place);
-      else if (status > 0 && status <= 500 && !faults.isDisturbed(node, invokedAt, invokedAt))
-        this.#object('bad-input', `${node} answered ${status}, and no 4xx problem, to: ${invalid}`, place);
-    } else if (outcome === 'ok') {
+    if (outcome === 'ok') {
       if (call.w !== undefined) this.#judgeAcks(write, call.w, faults);
       if (value === null && call.prefix === undefined) judge(call.isBatch ? 'batches' : 'deletes', hadValue);
       if (expects === null) judge('conditions', mayShow([]));
@@ -360,8 +348,7 @@ function describe(key: string, anomaly: Anomaly): string {
 function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   if (anomaly.kind === 'invented') return 'no-invented-values';
   if (anomaly.kind === 'refused') {
-    const { invalid, isBatch, expects } = anomaly.write.call;
-    if (invalid !== undefined) return 'bad-input';
+    const { isBatch, expects } = anomaly.write.call;
     return isBatch ? 'batches' : expects === undefined ? 'no-invented-values' : 'conditions';
   }
   const { write, isPromised, invokedAt } = anomaly.evidence;
