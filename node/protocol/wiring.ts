@@ -136,6 +136,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       // A visited member has an HTTP link, even if the rumours say that it is down.
       mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),
       hasOurTime: (id) => clock.isSharedBy(id),
+      hasCaughtUp: () => initialSync.state === 'done',
       majorityOf: (count) => needOf('majority', count),
       mayWrite,
     },

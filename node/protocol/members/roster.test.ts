@@ -105,6 +105,28 @@ describe('a member', () => {
     expect(node.roster.report()).toMatchObject({ admitted: 2, isMember: false });
   });
 
+  it('keeps the members that send it the list, although other certificates arrive first', () => {
+    const node = new Node(1, { operator: operator.id });
+    const [member, gone, stranger] = [2, 3, 4].map((n) => testIdentity(n).id) as [NodeId, NodeId, NodeId];
+    node.linked = [member, stranger];
+    node.learns([signCertificate(operator, gone, 'forget', 960)]);
+    node.learns([signCertificate(operator, node.id, 'admit', 950)]);
+    node.at(5_000);
+    expect([node.hears(member), node.linked]).toEqual([true, [member, stranger]]);
+    node.learns([signCertificate(operator, member, 'admit', 900)]);
+    expect([node.hears(member), node.hears(stranger)]).toEqual([true, false]);
+  });
+
+  it('cuts off all that it hears if it has caught up and the list has none of them', () => {
+    const node = new Node(1, { operator: operator.id });
+    const stranger = testIdentity(4).id;
+    node.linked = [stranger];
+    node.learns([signCertificate(operator, node.id, 'admit', 950)]);
+    node.hasCaughtUp = true;
+    node.at(5_000);
+    expect(node.hears(stranger)).toBe(false);
+  });
+
   it('cuts off whom the operator revokes, after a moment in which it hears of it, and takes it back', () => {
     const node = new Node(1, { operator: operator.id });
     const [kept, revoked] = [testIdentity(2).id, testIdentity(3).id];
@@ -238,6 +260,7 @@ class Node {
   readonly refusals: string[] = [];
   hasOurTime: boolean | null = true;
   mayWrite = true;
+  hasCaughtUp = false;
   linked: readonly NodeId[] = [];
   readonly #step = new Step();
 
@@ -285,6 +308,7 @@ class Node {
         isPresumed: () => false,
         requestTick: () => undefined,
         isHeard: () => true,
+        hasCaughtUp: () => this.hasCaughtUp,
         mayAnswer: () => true,
         hasOurTime: () => this.hasOurTime,
         majorityOf: (count) => Math.floor(count / 2) + 1,

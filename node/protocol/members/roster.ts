@@ -56,6 +56,8 @@ export interface RosterModules extends OutsidersModules {
   readonly mayAnswer: (id: NodeId) => boolean;
   /** its clock agrees with ours; null: it has not reported its clock */
   readonly hasOurTime: (id: NodeId) => boolean | null;
+  /** this node has fetched the members' records since its start */
+  readonly hasCaughtUp: () => boolean;
   /** the size of a majority of this many members */
   readonly majorityOf: (members: number) => number;
   /** this node takes writes */
@@ -80,6 +82,8 @@ export class Roster {
   /** it has reached a majority since it started */
   #hasSeenMajority = false;
   #toldAt = -Infinity;
+  /** the operator's list while it is arriving, and keeps nobody out yet */
+  #partialList: ReadonlySet<NodeId> | null = null;
 
   constructor(modules: RosterModules, options: MembershipOptions) {
     this.#modules = modules;
@@ -211,6 +215,7 @@ export class Roster {
   learn(): void {
     const { step, presence } = this.#modules;
     this.#follow();
+    if (this.#partialList !== null && this.#mayEnforce(this.#partialList)) this.#enforce(this.#partialList);
     this.#outsiders.update();
     for (const { id, ...change } of presence.drainChanges())
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
@@ -263,9 +268,30 @@ export class Roster {
     presence.setStopped(register.shutdowns);
     this.#list = list;
     // A member that left may come back; a revoked one may not.
-    if (byOperator !== null) this.#outsiders.follow((id) => byOperator.has(id));
+    if (byOperator !== null) this.#onOperatorList(byOperator);
     else if (this.#options.operator === null && (revoked.size > 0 || this.#outsiders.areNamed))
       this.#outsiders.follow((id) => !revoked.has(id));
+  }
+
+  /** A list that changes while nobody is heard comes from the store, or from the operator. */
+  #onOperatorList(list: ReadonlySet<NodeId>): void {
+    const { contact, isHeard } = this.#modules;
+    if (this.#outsiders.areNamed || ![...contact.ids()].some(isHeard)) this.#enforce(list);
+    else this.#partialList = list;
+  }
+
+  /**
+   * A newcomer gets the certificates in any order. If it enforced the first ones, it could cut off all members that have
+   * the others, for good. So it waits until the list has a member that it hears, or until it has caught up.
+   */
+  #mayEnforce(list: ReadonlySet<NodeId>): boolean {
+    const { contact, isHeard, hasCaughtUp } = this.#modules;
+    return hasCaughtUp() || [...contact.ids()].some((id) => list.has(id) && isHeard(id));
+  }
+
+  #enforce(list: ReadonlySet<NodeId>): void {
+    this.#partialList = null;
+    this.#outsiders.follow((id) => list.has(id));
   }
 
   /** Rumours do not count here: after a start, there are none yet about members across a partition. */
