@@ -15,13 +15,12 @@ export const TRANSLATIONS: Translations = {
   'traffic and reads are private': 'tráfego e leituras são privados',
   'no scenario kills all nodes at the moment when a writer loses its disk':
     'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
-  'only one member lies; no member is revoked (`test/lab/adversaries` does that)':
-    'só um membro mente; nenhum membro é revogado (`test/lab/adversaries` faz isso)',
+  'only one member lies': 'só um membro mente',
   'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge':
     'sem atualização, mudança de escala, memória cheia, `aethel restore`, início com o disco cheio, ' +
     'nem cópia anterior a um expurgo de tombstones',
-  'only the traffic between members is checked; closed reads and TLS of the API are not':
-    'só o tráfego entre membros é verificado; leituras fechadas e o TLS da API, não',
+  'client certificates, and the refusal of clients without TLS, are not checked':
+    'certificados de cliente e a recusa de clientes sem TLS não são verificados',
 
   // claims
   'every running node accepts reads and writes': 'todo nó ativo aceita leituras e escritas',
