@@ -44,9 +44,10 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
       const prepare = latticePreparationFor(specsOf(schedule));
       const count = LATTICE_SCHEMA.layout(nodes).nodes.length;
       const { seed } = schedule;
-      const limitsSeed = Settings.parse(schedule.settings).limits === 'small' ? seed : undefined;
+      const { setup, limits } = Settings.parse(schedule.settings);
       const cluster = await openCluster(backend, {
-        limitsSeed,
+        setup,
+        limitsSeed: limits === 'small' ? seed : undefined,
         ...build,
         ...options,
         nodes: count,

@@ -3,6 +3,7 @@
  * signed data, requests that are not repeated, and requests that are wrong on purpose.
  */
 import http from 'node:http';
+import https from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import type { z } from 'zod';
 import { LatticeClient as PublicClient } from '../../../client/index.ts';
@@ -73,8 +74,6 @@ export interface NodeClient {
 }
 
 export interface HttpCalls {
-  /** whether writes need a token */
-  readonly hasToken: boolean;
   /** @param from the cursor of an earlier watch; empty: none */
   watch(prefix: string, from: string, signal: AbortSignal): AsyncIterable<Change>;
   /** @throws NodeUnreachableError */
@@ -87,6 +86,8 @@ export interface RawRequest {
   readonly method?: string;
   readonly body?: string | Buffer;
   readonly headers?: Readonly<Record<string, string>>;
+  /** default: the client's own; null: none */
+  readonly token?: string | null;
 }
 
 interface Answer {
@@ -94,7 +95,7 @@ interface Answer {
   readonly status: number;
   /** Content-Type */
   readonly type: string;
-  /** parsed JSON, text, or the bytes of a backup */
+  /** parsed JSON, text, or the bytes of a backup; of a stream of events only the beginning */
   readonly data: unknown;
 }
 
@@ -113,23 +114,20 @@ const STATE = '/api/lattice/state';
 const STARTING = 'urn:aethel:problem:starting';
 /** The public client has a fixed endpoint, but a restart may change the node's address. */
 const ENDPOINT = 'http://node';
+const POOL = { keepAlive: true, maxSockets: 64 };
 
 export class LatticeClient implements NodeClient, HttpCalls {
   readonly http = this;
   readonly #url: () => string;
   readonly #token: string | null;
   readonly #timeoutMs: number;
-  readonly #agent = new http.Agent({ keepAlive: true, maxSockets: 64 });
+  readonly #agents = { http: new http.Agent(POOL), https: new https.Agent(POOL) };
 
   /** @param url read for every call, because a restart may change it */
   constructor(url: () => string, apiToken: string | null, options: { readonly timeoutMs: number }) {
     this.#url = url;
     this.#token = apiToken;
     this.#timeoutMs = options.timeoutMs;
-  }
-
-  get hasToken(): boolean {
-    return this.#token !== null;
   }
 
   /** It keeps no session: the node must show a client's own writes without being told of them. */
@@ -263,20 +261,24 @@ export class LatticeClient implements NodeClient, HttpCalls {
     path,
     body,
     method = body === undefined ? 'GET' : 'POST',
+    token = this.#token,
     ...request
   }: RawRequest): Promise<Answer> {
     const headers = {
-      ...(this.#token !== null && { authorization: `Bearer ${this.#token}` }),
+      ...(token !== null && { authorization: `Bearer ${token}` }),
       ...(body !== undefined && { 'content-type': 'application/json' }),
       ...request.headers,
     };
     try {
       const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
-        const options = { method, headers, agent: this.#agent, timeout: this.#timeoutMs };
-        const sent = http.request(this.#url() + path, options, resolve).on('error', reject);
+        const url = this.#url();
+        const agent = this.#agents[url.startsWith('https:') ? 'https' : 'http'];
+        const options = { method, headers, agent, timeout: this.#timeoutMs };
+        const sent = http.request(url + path, options, resolve).on('error', reject);
         sent.on('timeout', () => sent.destroy(new Error('ECONNABORTED'))).end(body);
       });
-      const [type = '', bytes] = [response.headers['content-type'], await buffer(response)];
+      const type = response.headers['content-type'] ?? '';
+      const bytes = await (type.includes('event-stream') ? firstChunkOf(response) : buffer(response));
       const data = type.includes('backup') ? bytes : jsonOrText(bytes.toString());
       return { path, status: response.statusCode ?? 0, type, data };
     } catch (error) {
@@ -286,12 +288,17 @@ export class LatticeClient implements NodeClient, HttpCalls {
   }
 
   close(): void {
-    this.#agent.destroy();
+    for (const agent of Object.values(this.#agents)) agent.destroy();
   }
 
   async #isFine(path: string): Promise<boolean> {
     return (await this.send({ path }).catch(() => null))?.status === 200;
   }
+}
+
+async function firstChunkOf(response: AsyncIterable<Buffer>): Promise<Buffer> {
+  for await (const chunk of response) return chunk;
+  return Buffer.alloc(0);
 }
 
 function keyPath(key: string): string {

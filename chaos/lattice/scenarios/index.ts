@@ -37,7 +37,6 @@ export const GATE: readonly GateEntry[] = Object.entries(CLUSTERS).flatMap(([clu
 
 /** The last five compute their steps, so they are written in TypeScript. */
 const MORE = [
-  ...['failpoints', 'small-limits'].map(shipped),
   ...['crowd', 'dns-gone', 'far-sites', 'rolling-restart'].map(shipped),
   busyMachine,
   ledgerRandom,

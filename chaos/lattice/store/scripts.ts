@@ -3,7 +3,6 @@
  * its own, and leaves them alone afterwards, so the final state shows the result of every run. Scripts expect nothing:
  * the model judges.
  */
-import { sendBadInput } from './bad-input.ts';
 import { LONG_TTL_MS } from './generator.ts';
 import { Abandoned } from './session.ts';
 import type { Session } from './session.ts';
@@ -69,13 +68,5 @@ export const SCRIPTS: Readonly<Record<string, (run: Session) => Promise<void>>> 
     await run.list(there, { start: run.key('b'), end: run.key('😀') }, keys.slice(1, -1));
     await run.deletePrefix(here, run.key('b/'), keys.slice(2, 4));
     await run.list(here, { prefix, reverse: true }, keys.toReversed());
-  },
-
-  async 'bad-input/'(run) {
-    const { here } = run;
-    if (here.client.http === null) return;
-    await run.put(here, run.key());
-    await sendBadInput(run, here.client.http);
-    await run.get(here, run.key());
   },
 };

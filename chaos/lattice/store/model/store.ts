@@ -5,7 +5,7 @@
  */
 import { isReserved } from '../../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { Calls, LAB } from '../../../plugin.ts';
+import { Calls } from '../../../plugin.ts';
 import type { Call, CallOf, Op, OpOf, Violation } from '../../../plugin.ts';
 import { FaultWindows } from '../../windows.ts';
 import { writesOf } from '../writes.ts';
@@ -21,8 +21,6 @@ import type { FinalEntry } from '../../observations.ts';
 import { STORE } from '../calls.ts';
 import type { Acks, Found } from '../calls.ts';
 
-/** The engine may report the end of a node this much later. */
-const DEATH_TOLD_MS = 5_000;
 /** A node accepts stamps that are this far ahead, and its own follow them (ADR 8). */
 const STAMP_AHEAD_MS = 60_000;
 const VIOLATIONS_MAX = 1_000;
@@ -42,7 +40,6 @@ export class StoreModel {
   readonly #keys = new Map<string, KeyModel>();
   /** in the order of their ends */
   readonly #reads: Read[] = [];
-  readonly #deaths: OpOf<typeof LAB.died>[] = [];
   readonly #recoveries: Recovery[] = [];
   #healedAt = -Infinity;
   /** batches of puts, by their first key */
@@ -65,7 +62,6 @@ export class StoreModel {
     this.#wrote(writesOf(call));
     if (call !== null) this.#ended(call);
     if (OBSERVED.limits.is(op)) this.#memberTimes = op.value;
-    if (LAB.died.is(op)) this.#deaths.push(op);
     if (LAB.mark.is(op) && op.value === 'healed') this.#healedAt = op.time;
     if (LAB.mark.is(op) && op.value === 'recovered')
       this.#recoveries.push({ healedAt: this.#healedAt, at: op.time });
@@ -217,7 +213,7 @@ export class StoreModel {
   /** The answer to a write says something about the key too, and about the members. */
   #judgeAnswer(write: Write, model: KeyModel, faults: Faults): void {
     const { key, node, value, outcome, invokedAt, endedAt, call } = write;
-    const { expects, status = 0, invalid } = call;
+    const { expects, status = 0 } = call;
     const place = { node, at: invokedAt };
     const others = model.writes.filter(
       (one) => one !== write && one.outcome !== 'fail' && one.invokedAt <= endedAt,
@@ -238,15 +234,7 @@ export class StoreModel {
         );
     };
 
-    if (invalid !== undefined) {
-      const hasCrashed = this.#deaths.some(
-        (one) => one.node === node && one.time > invokedAt && one.time < invokedAt + DEATH_TOLD_MS,
-      );
-      if (outcome === 'fail') this.#tried('bad-input');
-      else if (status === 0 && hasCrashed) this.#object('bad-input', `${node} crashed on: ${invalid}`, place);
-      else if (status > 0 && status <= 500 && !faults.isDisturbed(node, invokedAt, invokedAt))
-        this.#object('bad-input', `${node} answered ${status}, and no 4xx problem, to: ${invalid}`, place);
-    } else if (outcome === 'ok') {
+    if (outcome === 'ok') {
       if (call.w !== undefined) this.#judgeAcks(write, call.w, faults);
       if (value === null && call.prefix === undefined)
         judge(call.isBatch ? 'batches' : 'deletes', mayHaveValue());
@@ -400,8 +388,7 @@ function propertyOf(anomaly: Anomaly, read: Read, faults: Faults): Property {
   if (anomaly.kind === 'invented') return 'no-invented-values';
   if (anomaly.kind === 'overdue' || anomaly.kind === 'misdated') return 'expiry';
   if (anomaly.kind === 'refused') {
-    const { invalid, isBatch, expects } = anomaly.write.call;
-    if (invalid !== undefined) return 'bad-input';
+    const { isBatch, expects } = anomaly.write.call;
     return isBatch ? 'batches' : expects === undefined ? 'no-invented-values' : 'conditions';
   }
   const { write, isPromised, invokedAt } = anomaly.evidence;
