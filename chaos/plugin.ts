@@ -7,7 +7,7 @@
 export { main } from './cli/main.ts';
 export { targetOf } from './compose/open.ts';
 export { readDescription } from './compose/target.ts';
-export { LimitExceededError, ScenarioUnsupportedError, type Lab } from './core/lab.ts';
+export { LimitExceededError, NotSteadyError, ScenarioUnsupportedError, type Lab } from './core/lab.ts';
 export type { Run } from './core/run/results.ts';
 export { FILES, newRunId } from './core/run/run-directory.ts';
 export type { RunOptions } from './core/run/run.ts';
@@ -75,6 +75,7 @@ export { describeEnvironment } from './backends/docker/environment.ts';
 export { FAULTS_IMAGE, ensureFaultsImage, ensureImage, inspectImage } from './backends/docker/image.ts';
 export type { NetworkHooks } from './backends/docker/network/network.ts';
 export { ContainerNode, type NodeModules, type NodeOptions } from './backends/docker/node.ts';
+export { Shell, attach } from './backends/docker/shell.ts';
 
 // Parts for any cluster of real nodes: proofs of cuts, stored state, and clean-up after a killed lab.
 export { OWN_TRAFFIC, checkMatrix, type Reach } from './backends/matrix.ts';

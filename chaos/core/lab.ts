@@ -61,7 +61,7 @@ export class LimitExceededError extends Error {
   }
 }
 
-/** The system did not work before any fault, so the run says nothing about faults. */
+/** The system or its machine was not fit for a test, so the run says nothing about faults. */
 export class NotSteadyError extends Error {
   readonly code = 'not_steady';
 }

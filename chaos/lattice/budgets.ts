@@ -14,24 +14,18 @@ export const BUDGETS_MS = {
   recovery: 2_000,
   /** a node is killed → all others count it as gone */
   noticed: 300,
+  /** a running node answers a client; only the lab has this budget */
+  answer: 2_000,
 } as const;
 
-/**
- * The longest times that pass. The simulator is exact. Real nodes share their machine, so their limits are generous,
- * and the same under any load. Each is below ten times the budget of a failover or a recovery.
- */
-const LIMITS_MS = {
-  failover: { simulated: BUDGETS_MS.failover, real: 8_000 },
-  unseen: { simulated: BUDGETS_MS.unseen, real: 8_000 },
-  noticed: { simulated: BUDGETS_MS.noticed, real: 8_000 },
-  recovery: { simulated: BUDGETS_MS.recovery, real: 15_000 },
-  /** a running node answers a client */
-  answer: { simulated: 2_000, real: 8_000 },
-} as const;
+/** Real nodes may take this multiple of a budget, on the clock of ./unstarved-clock.ts. */
+const TOLERANCE = 3;
+/** The budgets are for this many nodes. More nodes on one machine get more time in proportion. */
+const NODES = 5;
 
-/** A run fails if this takes longer. */
-export function limitMs(what: keyof typeof LIMITS_MS, backend: string): number {
-  return LIMITS_MS[what][backend === 'simulated' ? 'simulated' : 'real'];
+/** The longest time that passes. The simulator is exact. */
+export function limitMs(budgetMs: number, backend: string, nodeCount: number): number {
+  return backend === 'simulated' ? budgetMs : budgetMs * TOLERANCE * Math.max(1, nodeCount / NODES);
 }
 
 /** The names of measured times. */

@@ -3,6 +3,8 @@ import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
 import { Serial } from '../plugin.ts';
 import type { Lab, Schedule } from '../plugin.ts';
+import { sampleCpu } from './cpu-sampler.ts';
+import { UnstarvedClock } from './unstarved-clock.ts';
 import { Reachability } from './reachability.ts';
 import type { Member } from './member.ts';
 import { Observer } from './observer.ts';
@@ -16,6 +18,9 @@ export interface Context extends Lab {
   readonly recorder: Recorder;
   readonly observer: Observer;
   readonly reachability: Reachability;
+  /** for every wait with a time limit */
+  readonly clock: UnstarvedClock;
+  readonly stopSampling: () => Promise<void>;
   /** one at a time, because nodes relay each other's writes */
   readonly captures: Serial;
   /** every run writes them: they show when the cluster has recovered */
@@ -50,18 +55,23 @@ function open(lab: Lab, { settings }: Schedule): Context {
     cluster.backend,
   );
   lab.history.listen((op) => reachability.add(op));
+  const clock = new UnstarvedClock();
+  lab.history.listen((op) => clock.add(op));
   const modules = { ...lab, cluster, members, recorder: new Recorder(lab.history) };
   return {
     ...modules,
     reachability,
+    clock,
+    stopSampling: sampleCpu(lab, cluster),
     observer,
     captures: new Serial(),
     facts: new UniqueFacts(modules, clients.facts),
   };
 }
 
-export async function closeContext({ facts, observer, members }: Context): Promise<void> {
+export async function closeContext({ facts, observer, members, stopSampling }: Context): Promise<void> {
   await facts.stop();
   await observer.stop();
+  await stopSampling();
   for (const { client } of members) client.close();
 }

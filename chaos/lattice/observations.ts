@@ -1,6 +1,6 @@
 /** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
 import { z } from 'zod';
-import { LongText, nodeEventType, ShortText } from '../plugin.ts';
+import { eventType, LongText, nodeEventType, ShortText } from '../plugin.ts';
 import { Found, key, label, listOf } from './store/calls.ts';
 
 const count = z.int().min(0);
@@ -45,7 +45,20 @@ const Traffic = z.strictObject({
 });
 export type Traffic = z.infer<typeof Traffic>;
 
+/** What a process has added to its `CpuTimes` (./cluster/cpu-times.ts). */
+const CpuUse = z.strictObject({ ranMs: count, waitedMs: count, usedMs: count });
+
+/** The last `ms`. `lateMs`: how late the lab's timer was. null: this machine does not tell. */
+const CpuSample = z.strictObject({
+  ms: count,
+  lateMs: count,
+  lab: CpuUse.nullable(),
+  cluster: z.strictObject({ cores: z.int().min(1), nodes: z.record(ShortText, CpuUse) }).nullable(),
+});
+export type CpuSample = z.infer<typeof CpuSample>;
+
 export const OBSERVED = {
+  cpu: eventType('lattice', 'cpu', CpuSample),
   /** this key was readable on the node for the first time */
   seen: observation('seen', key),
   /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */

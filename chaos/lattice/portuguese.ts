@@ -136,8 +136,8 @@ export const TRANSLATIONS: Translations = {
   'P2P port taken': 'porta P2P ocupada',
   '{mode} forced': '{mode} forçado',
   'automatic again': 'automático de novo',
-  'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.':
-    'As metas são para máquina sem carga. Sem --strict-timing, nós reais só reprovam acima de um limite generoso.',
+  'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.':
+    'Sem --strict-timing, nós reais reprovam acima do triplo da meta. A espera por um processador não conta.',
 
   // measured times
   '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',

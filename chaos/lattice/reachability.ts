@@ -7,7 +7,7 @@ import { cutsLink, excuses, FaultWindows, isAnythingUnproven, isBlurred, isReach
 import type { FaultWindow } from './windows.ts';
 import { LAB, split } from '../plugin.ts';
 import type { Op, OpOf } from '../plugin.ts';
-import { limitMs } from './budgets.ts';
+import { BUDGETS_MS, limitMs } from './budgets.ts';
 import type { Lung } from './cluster/lungs.ts';
 import { OBSERVED } from './observations.ts';
 
@@ -21,6 +21,8 @@ export interface Situation {
   /** Whether cuts separate it from all others on both lungs. */
   isIsolated(node: string): boolean;
   isReachable(a: string, b: string, lung: Lung): boolean;
+  /** Whether a lung that both may use joins the two directly. */
+  isLinked(a: string, b: string): boolean;
 }
 
 /** A time in which no fault begins or ends, on the history's clock. */
@@ -30,11 +32,17 @@ export interface Period extends Situation {
 }
 
 const LUNGS = ['p2p', 'http'] as const;
+/** P2P must work for `firstMs` before the mode returns to it. Each flap doubles that (DESIGN, section 4). */
+const DAMPING = { firstMs: 300, longestMs: 5_000 };
+/** A node that loses P2P within 5 s of its return has flapped. The lab sees both moments late. */
+const FLAP_MS = 6_000;
 
 export class Reachability {
   readonly #nodes: readonly string[];
   readonly #faults = new FaultWindows();
   readonly #forces: OpOf<typeof OBSERVED.force>[] = [];
+  /** by node: each change of its mode, and how often in a row it had flapped by then */
+  readonly #modes = new Map<string, { at: number; mode: SyncMode; flaps: number }[]>();
   #backend = '';
 
   constructor(nodes: readonly string[], backend = '') {
@@ -45,6 +53,7 @@ export class Reachability {
   add(op: Op): void {
     this.#faults.add(op);
     if (OBSERVED.force.is(op)) this.#forces.push(op);
+    if (OBSERVED.status.is(op)) this.#noteMode(op);
     if (LAB.run.is(op)) this.#backend = op.value.backend;
   }
 
@@ -52,21 +61,46 @@ export class Reachability {
     return this.#backend === 'simulated';
   }
 
-  /** How long a node may take to report this mode. NONE has no budget, and P2P waits up to 5 s after it has flapped. */
-  modeLimitMs(mode: SyncMode): number {
+  /** The longest time that passes for this budget, on the unstarved clock. */
+  limitMs(budgetMs: number): number {
+    return limitMs(budgetMs, this.#backend, this.#nodes.length);
+  }
+
+  /** How long a node may take to report this mode. NONE has no budget, and takes a simulated node up to 2.5 s. */
+  modeLimitMs(node: string, mode: SyncMode, at: number): number {
     return mode === 'P2P'
-      ? Math.max(limitMs('recovery', this.#backend), 10_000)
-      : Math.max(limitMs('failover', this.#backend), 2_500);
+      ? this.recoveryLimitMs + this.dampingMs(node, at)
+      : Math.max(this.limitMs(BUDGETS_MS.failover), 2_500);
   }
 
-  /** How long a write may take to a reader. Its budget is for a direct link, but it may have to be relayed. */
+  /** How long a write may take over a direct link. The floor is for the simulator, whose faults may overlap. */
   get arrivalLimitMs(): number {
-    return Math.max(limitMs('unseen', this.#backend), 5_000);
+    return Math.max(this.limitMs(BUDGETS_MS.unseen), 3_000);
   }
 
-  /** How long it may take between nodes that were apart, from their reconnection. At least `arrivalLimitMs`. */
+  /** How long it may take if it is relayed, or while the cluster recovers. */
   get recoveryLimitMs(): number {
-    return Math.max(limitMs('recovery', this.#backend), this.arrivalLimitMs);
+    return Math.max(this.limitMs(BUDGETS_MS.recovery), 5_000);
+  }
+
+  /** The last moment until then at which a fault was being healed; -Infinity: none. */
+  healedAt(until: number): number {
+    const healed = this.#faults.all.filter(({ liftingAt }) => liftingAt <= until);
+    return Math.min(until, Math.max(...healed.map(({ goneAt }) => goneAt)));
+  }
+
+  /** How much longer than usual this node waits before it returns to P2P, because it has flapped. */
+  dampingMs(node: string, at: number): number {
+    const flaps = this.#modes.get(node)?.findLast((change) => change.at <= at)?.flaps ?? 0;
+    return Math.min(DAMPING.longestMs, DAMPING.firstMs * 2 ** flaps) - DAMPING.firstMs;
+  }
+
+  /** When the node first reported this mode, from this time on; Infinity: never. */
+  reportedAt(node: string, mode: SyncMode, from: number): number {
+    const changes = this.#modes.get(node) ?? [];
+    return (
+      changes.find((one, i) => one.mode === mode && (changes[i + 1]?.at ?? Infinity) > from)?.at ?? Infinity
+    );
   }
 
   periods(from: number, to: number): readonly Period[] {
@@ -111,12 +145,22 @@ export class Reachability {
       whole.some((one) => cutsLink(one, a, b, lung));
     return {
       modeOf,
+      isLinked,
       readersOf: (node) => readers.get(node) ?? [],
       isCut: (a, b) => LUNGS.some((lung) => isCut(a, b, lung)),
       isIsolated: (node) =>
         this.#nodes.every((other) => other === node || LUNGS.every((lung) => isCut(node, other, lung))),
       isReachable: (a, b, lung) => isReachable(windows, a, b, lung, time) === true,
     };
+  }
+
+  #noteMode({ node, time: at, value: { mode } }: OpOf<typeof OBSERVED.status>): void {
+    const changes = this.#modes.get(node) ?? [];
+    const last = changes.at(-1) ?? { at, mode: null, flaps: 0 };
+    if (last.mode === mode) return;
+    const flaps = last.mode !== 'P2P' ? last.flaps : at - last.at < FLAP_MS ? last.flaps + 1 : 0;
+    changes.push({ at, mode, flaps });
+    this.#modes.set(node, changes);
   }
 
   /** A taken P2P port counts as a restart, and as a cut of P2P. */

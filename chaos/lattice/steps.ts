@@ -1,9 +1,10 @@
 /**
- * Steps of every run. Each waits for one condition with a hard limit. Limits are generous, so that a timeout means a
- * broken node and not a slow machine; budgets judge how fast it was.
+ * Steps of every run. Each waits for one condition with a hard limit on the unstarved clock. Limits are generous, so
+ * that a timeout means a broken node; budgets judge how fast it was.
  */
 import { isLinkedWithAll } from './cluster/linked.ts';
-import { LAB, LimitExceededError, poll } from '../plugin.ts';
+import { LAB, LimitExceededError, NotSteadyError, poll } from '../plugin.ts';
+import { TOO_STARVED } from './unstarved-clock.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';
 import type { Member } from './member.ts';
@@ -25,7 +26,7 @@ const LOOK_EVERY_MS = 5;
 export async function readLast(context: Context): Promise<void> {
   context.progress('last reads');
   await untilEqual(context, SETTLE_LIMIT_MS).catch((error: unknown) => {
-    if (!(error instanceof LimitExceededError)) throw error;
+    if (!(error instanceof LimitExceededError || error instanceof NotSteadyError)) throw error;
   });
   for (const member of context.members) if (member.node.state === 'running') await readFinal(context, member);
 }
@@ -37,14 +38,24 @@ export async function until(
   limitMs: number,
   claim: () => boolean,
 ): Promise<number> {
-  const held = await poll(async () => (claim() ? true : null), {
-    everyMs: LOOK_EVERY_MS,
-    budgetMs: limitMs,
-    signal: context.signal,
-    time: context.time,
-  });
-  if (held === null) throw new LimitExceededError(what, limitMs, seen(context));
+  await awaited(context, what, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs }, async () => claim() || null);
   return context.history.now();
+}
+
+/** As `poll`. @throws LimitExceededError, or NotSteadyError if the machine is to blame */
+async function awaited<T>(
+  context: Context,
+  what: string,
+  patience: { readonly everyMs: number; readonly budgetMs: number },
+  ask: () => Promise<T | null>,
+): Promise<T> {
+  const { clock, history, signal } = context;
+  const from = history.now();
+  const answer = await poll(ask, { ...patience, signal, time: clock.stopwatch(context) });
+  if (answer !== null) return answer;
+  if (clock.isTooStarved(from, history.now()))
+    throw new NotSteadyError(`${TOO_STARVED}: the lab gave up waiting for ${what}`);
+  throw new LimitExceededError(what, patience.budgetMs, seen(context));
 }
 
 /** Waits until all nodes report P2P, have P2P links to all others, and have equal roots. */
@@ -69,34 +80,29 @@ export async function keepWriting(context: Context, writers: readonly Member[]):
     goals.every(({ name, from }) => facts.factsOf(name).length >= from + RHYTHM_WRITES),
   );
   const written = goals.flatMap(({ name, from }) => facts.factsOf(name).slice(from, from + RHYTHM_WRITES));
-  if (!(await facts.allSeen(written, CARRY_LIMIT_MS, context.signal))) {
-    throw new LimitExceededError('every write on every node', CARRY_LIMIT_MS, seen(context));
-  }
+  await until(context, 'every write on every node', CARRY_LIMIT_MS, () => facts.areSeen(written));
 }
 
 /** Writes once to each of these nodes, all at the same time. */
-export async function writeFresh(context: Context, writers: readonly Member[]): Promise<readonly Fact[]> {
-  const options = { everyMs: 50, budgetMs: CARRY_LIMIT_MS, signal: context.signal, time: context.time };
-  const facts = await Promise.all(
-    writers.map((writer) => poll(() => context.facts.writeOne(writer), options)),
+export function writeFresh(context: Context, writers: readonly Member[]): Promise<readonly Fact[]> {
+  const patience = { everyMs: 50, budgetMs: CARRY_LIMIT_MS };
+  return Promise.all(
+    writers.map((writer) =>
+      awaited(context, `an acknowledged write on ${writer.node.name}`, patience, () =>
+        context.facts.writeOne(writer),
+      ),
+    ),
   );
-  return writers.map(({ node: { name: node } }, i) => {
-    const fact = facts[i] ?? null;
-    if (fact === null)
-      throw new LimitExceededError(`an acknowledged write on ${node}`, CARRY_LIMIT_MS, seen(context));
-    return fact;
-  });
 }
 
 /** Waits until every running node shows these writes, and so all earlier facts of their nodes. @returns when */
-export async function untilSeen(context: Context, fresh: readonly Fact[]): Promise<number> {
-  if (await context.facts.allSeen(fresh, EQUAL_LIMIT_MS, context.signal)) return context.history.now();
-  throw new LimitExceededError('the new writes on every node', EQUAL_LIMIT_MS, seen(context));
+export function untilSeen(context: Context, fresh: readonly Fact[]): Promise<number> {
+  return until(context, 'the new writes on every node', EQUAL_LIMIT_MS, () => context.facts.areSeen(fresh));
 }
 
 /** After the clients have stopped: waits until all writes have arrived everywhere, and reads every node. */
 export async function readFinals(context: Context): Promise<void> {
-  const { facts, members, time, signal } = context;
+  const { facts, members } = context;
   context.progress('final reads');
   await untilSeen(
     context,
@@ -104,14 +110,11 @@ export async function readFinals(context: Context): Promise<void> {
   );
   await untilExpired(context);
   await untilEqual(context, EQUAL_LIMIT_MS);
-  const patience = { everyMs: 250, budgetMs: EQUAL_LIMIT_MS, time, signal };
-  for (const member of members)
-    if ((await poll(async () => (await readFinal(context, member)) || null, patience)) === null)
-      throw new LimitExceededError(
-        `a backup and a listing of ${member.node.name}`,
-        EQUAL_LIMIT_MS,
-        seen(context),
-      );
+  const patience = { everyMs: 250, budgetMs: EQUAL_LIMIT_MS };
+  for (const member of members) {
+    const what = `a backup and a listing of ${member.node.name}`;
+    await awaited(context, what, patience, async () => (await readFinal(context, member)) || null);
+  }
 }
 
 /** Only statuses read from now on count, so that equal roots contain the last writes. */

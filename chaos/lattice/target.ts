@@ -23,7 +23,7 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     properties: Object.keys(PROMISES),
     promises: PROMISES,
     budgetsSay:
-      'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
+      'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.',
     gate: GATE,
     scenarios: SCENARIOS,
     backends: ['containers', 'processes', 'simulated'],

@@ -40,7 +40,7 @@ export interface Targets {
 }
 
 /** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes. */
-const WATCHING: ReadonlySet<string> = new Set(['run', 'status', 'unreachable', 'root']);
+const WATCHING: ReadonlySet<string> = new Set(['run', 'status', 'unreachable', 'root', 'cpu']);
 
 /** Throws RunUnreadableError. */
 export async function judgeAgain(

@@ -135,11 +135,24 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'mode-honesty',
   },
   {
-    name: 'needs ten times its failover budget',
+    name: 'needs four times its failover budget',
     promise: 'P3',
-    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 15_000 };' }],
+    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 6_000 };' }],
     scenario: 'p2p-cut',
     caughtBy: 'mode-honesty',
+  },
+  {
+    name: 'is slow because it burns the processor',
+    promise: 'P2',
+    edits: [
+      {
+        point: 'admit-each',
+        code: (it) => `${it}
+          for (const from = process.cpuUsage(); process.cpuUsage(from).user < 50_000; );`,
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'carried',
   },
   {
     name: 'only changes its label when a lung is forced',

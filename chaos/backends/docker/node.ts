@@ -113,6 +113,11 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return this.#info !== null;
   }
 
+  /** of its first process, on the engine's machine; null: it does not run */
+  get pid(): number | null {
+    return this.#info?.State.Pid ?? null;
+  }
+
   get isAbandoned(): boolean {
     return this.#isAbandoned;
   }

@@ -4,7 +4,9 @@
  * or ends.
  */
 import { randomUUID } from 'node:crypto';
+import { PassThrough } from 'node:stream';
 import type { Readable, Writable } from 'node:stream';
+import type { Container } from './engine.ts';
 
 export interface Outcome {
   readonly exitCode: number;
@@ -49,4 +51,18 @@ export class Shell {
     this.#isClosed = true;
     this.#waiting?.reject(new Error('the shell has ended'));
   }
+}
+
+export interface Streams {
+  readonly input: Writable;
+  readonly output: Readable;
+}
+
+/** Starts a command in a container that runs. */
+export async function attach(container: Container, command: string[]): Promise<Streams> {
+  const exec = await container.exec({ Cmd: command, AttachStdin: true, AttachStdout: true });
+  const [input, output] = [await exec.start({ hijack: true, stdin: true }), new PassThrough()];
+  container.modem.demuxStream(input, output, output);
+  input.on('end', () => input.destroy()).on('close', () => output.end());
+  return { input: input.on('error', () => undefined), output };
 }

@@ -3,8 +3,6 @@
  * probes. The node's own container has neither the privilege nor the tools.
  */
 import { readFileSync } from 'node:fs';
-import { PassThrough } from 'node:stream';
-import type { Readable, Writable } from 'node:stream';
 import type { GenericContainer, StartedTestContainer } from 'testcontainers';
 import type { Endpoint } from '../../core/cluster.ts';
 import { FAULTS_IMAGE } from './image.ts';
@@ -12,12 +10,8 @@ import { FaultError } from '../../core/fault.ts';
 import type { Reach } from '../matrix.ts';
 import { parseTable, renderRemoval } from './nft.ts';
 import type { DelayedPair, Listing } from './nft.ts';
-import { Shell } from './shell.ts';
-
-interface Streams {
-  readonly input: Writable;
-  readonly output: Readable;
-}
+import { attach, Shell } from './shell.ts';
+import type { Streams } from './shell.ts';
 
 /** An answer over a bridge takes microseconds. TCP resends a SYN only after 1 s, so one lost SYN shows as silent. */
 const PROBE_SECONDS = 0.7;
@@ -190,11 +184,7 @@ cat ${log}; exit 1`;
   async #attach(command: string[]): Promise<Streams> {
     const { getContainerRuntimeClient } = await import('testcontainers');
     const container = (await getContainerRuntimeClient()).container.getById(this.#container.getId());
-    const exec = await container.exec({ Cmd: command, AttachStdin: true, AttachStdout: true });
-    const [input, output] = [await exec.start({ hijack: true, stdin: true }), new PassThrough()];
-    container.modem.demuxStream(input, output, output);
-    input.on('end', () => input.destroy()).on('close', () => output.end());
-    return { input: input.on('error', () => undefined), output };
+    return attach(container, command);
   }
 }
 

@@ -1,6 +1,7 @@
 /** What the lattice's three backends add to a cluster: how to talk to its nodes. */
 import type { Cluster, ClusterNode, ClusterOptions, Preparation } from '../../plugin.ts';
 import type { NodeClient } from './client.ts';
+import type { ClusterCpuTimes } from './cpu-times.ts';
 
 export interface LatticeCluster extends Cluster {
   readonly nodes: readonly LatticeNode[];
@@ -8,6 +9,8 @@ export interface LatticeCluster extends Cluster {
   readonly apiToken: string | null;
   /** makes a client for a node without HTTP; absent: clients use the node's URL */
   readonly clientOf?: (node: LatticeNode) => NodeClient;
+  /** One call at a time. Rejects if this machine does not tell. Absent: the nodes need no processor. */
+  cpuTimes?(): Promise<ClusterCpuTimes>;
 }
 
 export interface LatticeNode extends ClusterNode {

@@ -7,6 +7,7 @@ import type { Checker, Finding, Op, OpOf, Violation } from '../../plugin.ts';
 import { cutsLink, FaultWindows } from '../windows.ts';
 import type { FaultWindow } from '../windows.ts';
 import { Reachability } from '../reachability.ts';
+import { UnstarvedClock } from '../unstarved-clock.ts';
 import { LEDGER, homeOf, paymentOf } from './ops.ts';
 import type { Payment } from './ops.ts';
 
@@ -134,14 +135,14 @@ export const LEDGER_CHECKERS: readonly Checker[] = [
 function checker(
   name: string,
   claim: string,
-  judge: (payments: Payments, reachability: Reachability) => Finding,
+  judge: (payments: Payments, reachability: Reachability, clock: UnstarvedClock) => Finding,
 ): Checker {
   return {
     name,
     claim,
     begin: (_nodes, share) => {
-      const [payments, reachability] = [share(Payments), share(Reachability)];
-      return { add: () => undefined, verdict: () => judge(payments.close(), reachability) };
+      const [payments, reachability, clock] = [share(Payments), share(Reachability), share(UnstarvedClock)];
+      return { add: () => undefined, verdict: () => judge(payments.close(), reachability, clock) };
     },
   };
 }
@@ -235,7 +236,7 @@ function moneyKept(payments: Payments): Finding {
   );
 }
 
-function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
+function paymentsGoOn(payments: Payments, reachability: Reachability, clock: UnstarvedClock): Finding {
   const { genesis, ids, settled, wholeBalances, finalBalances } = payments;
   const violations: Violation[] = [];
   const sites = genesis?.witnesses ?? [];
@@ -274,12 +275,12 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
       const times = [cut.completeAt, ...own.map(({ endedAt }) => endedAt), cut.liftingAt];
       const ms = Math.round(times.reduce((most, at, i) => Math.max(most, at - (times[i - 1] ?? at)), 0));
       gapMs = Math.max(gapMs, ms);
-      if (ms > GAP_LIMIT_MS)
+      if (times.some((at, i) => clock.isLate(times[i - 1] ?? at, at, GAP_LIMIT_MS)))
         keep(violations, `the site settled nothing for ${ms} ms of a cut`, { endedAt: cut.completeAt, site });
     }
     if (judgedSites === sites.length && !situation.readersOf(first).includes(other)) cuts += 1;
   }
-  return sometimes(
+  const finding = sometimes(
     judged(
       violations,
       hasFork
@@ -296,6 +297,7 @@ function paymentsGoOn(payments: Payments, reachability: Reachability): Finding {
       'the last questions were not asked at every site',
     ],
   );
+  return clock.qualify(finding);
 }
 
 /** Rejections of a payer whose first share at any site covers all that it ever tried to pay. */

@@ -7,7 +7,7 @@ import type { FaultSpec } from '../../plugin.ts';
 import { BUDGETS_MS, modeAfterCut } from '../budgets.ts';
 import { lungsOf } from '../cluster/lungs.ts';
 import { until } from '../steps.ts';
-import { longestUnseenMs } from '../store/unique-facts.ts';
+import { longestUnseen } from '../store/unique-facts.ts';
 import type { Fact } from '../store/unique-facts.ts';
 import type { Context } from '../context.ts';
 
@@ -55,8 +55,7 @@ export function measureInForce(context: Context, fault: FaultInForce): void {
   const isAlone = (node: string): boolean =>
     names.every((other) => other === node || isCut(grudges, node, other));
   for (const node of names.filter(isAlone)) {
-    const latest = context.observer.latest(node);
-    const at = latest?.status.sync_mode === mode ? latest.modeSince : Infinity;
+    const at = context.reachability.reportedAt(node, mode, from);
     context.measured({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
     if (mode === 'HTTP') measureFirstOverHttp(context, fault, node);
   }
@@ -99,11 +98,9 @@ export function measureLifted(
   if (spec.kind !== 'partition' || lungsOf(spec) === 'both') return;
   const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
   const names = members.map(({ node }) => node.name);
-  const ms = longestUnseenMs(during, from, names, history.now());
   context.measured({
     what: 'longest time until a new write was visible',
-    from,
-    ms,
+    ...(longestUnseen(during, names, history.now()) ?? { from, ms: 0 }),
     budgetMs: BUDGETS_MS.unseen,
     round,
   });

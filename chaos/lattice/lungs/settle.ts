@@ -12,24 +12,34 @@ const MARGIN_MS = 1_000;
 
 /** Waits until every node reports the mode that it should, and a new write of each has reached all that it can. */
 export async function settle(context: Context): Promise<void> {
-  const { members, reachability, observer, history, facts, signal, time } = context;
+  const { members, reachability, observer, history, facts, signal, clock } = context;
   const wait = (limitMs: number, isDone: () => boolean): Promise<unknown> =>
-    poll(async () => isDone() || null, { everyMs: 50, budgetMs: limitMs + MARGIN_MS, signal, time });
+    poll(async () => isDone() || null, {
+      everyMs: 50,
+      budgetMs: limitMs + MARGIN_MS,
+      signal,
+      time: clock.stopwatch(context),
+    });
   const now = () => reachability.at(history.now());
   const untilReported = async ({ node: { name } }: Member): Promise<void> => {
     const mode = now().modeOf(name);
     if (mode === null) return;
     const isReported = (): boolean => observer.latest(name)?.status.sync_mode === mode;
-    await wait(reachability.modeLimitMs(mode), () => isReported() || now().modeOf(name) !== mode);
+    await wait(
+      reachability.modeLimitMs(name, mode, history.now()),
+      () => isReported() || now().modeOf(name) !== mode,
+    );
   };
   const untilCarried = async (member: Member): Promise<void> => {
     const readers = (): readonly string[] => now().readersOf(member.node.name);
     // One lung must be enough for a value of any size.
     const isCut = readers().some((reader) => now().isCut(member.node.name, reader));
     const label = context.recorder.label() + (isCut ? LARGEST : '');
-    const fact = readers().length === 0 ? null : await facts.writeOne(member, {}, label);
+    // A node that is alone must answer too, so the cut lasts until it has.
+    const mustServe = readers().length > 0 || now().modeOf(member.node.name) === 'NONE';
+    const fact = mustServe ? await facts.writeOne(member, {}, label) : null;
     if (fact !== null)
       await wait(reachability.recoveryLimitMs, () => readers().every((one) => fact.seenAt.has(one)));
   };
-  await Promise.all(members.flatMap((member) => [untilReported(member), untilCarried(member)]));
+  await Promise.all(members.map((member) => untilReported(member).then(() => untilCarried(member))));
 }

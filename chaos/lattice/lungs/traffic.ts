@@ -33,7 +33,7 @@ async function measureOnce(
   context: Context,
   { node: { name: node }, client }: Member,
 ): Promise<Traffic | null> {
-  const { members, reachability, history, signal, time } = context;
+  const { members, reachability, history, signal, clock } = context;
   const situation = reachability.at(history.now());
   const readers = members.filter((one) => situation.readersOf(node).includes(one.node.name));
   const peer = readers.find((one) => situation.isReachable(node, one.node.name, 'http'))?.node.name;
@@ -57,7 +57,12 @@ async function measureOnce(
     const found = await Promise.all(readers.map((reader) => reader.client.get(key).catch(() => null)));
     return found.every((entry) => entry?.value === value) || null;
   };
-  const hasArrived = await poll(haveIt, { everyMs: 50, budgetMs: reachability.arrivalLimitMs, signal, time });
+  const hasArrived = await poll(haveIt, {
+    everyMs: 50,
+    budgetMs: reachability.recoveryLimitMs,
+    signal,
+    time: clock.stopwatch(context),
+  });
   const after = await client.status().catch(() => null);
   const sent = (await end?.().catch(failed)) ?? null;
   await store.put(key, 0).catch(() => undefined);

@@ -6,7 +6,7 @@
  * cut holds back, and finds all that arrive together with one listing.
  */
 import { FACT_PREFIX } from '../keys.ts';
-import { FAULT, oneOf, poll } from '../../plugin.ts';
+import { FAULT, oneOf } from '../../plugin.ts';
 import { Loops } from '../loops.ts';
 import type { Member } from '../member.ts';
 import type { WriteOptions } from './recorder.ts';
@@ -148,11 +148,9 @@ export class UniqueFacts {
     return this.#options.readEveryMs * (isOverdue ? OVERDUE_PAUSES : 1);
   }
 
-  /** Resolves true when each of these is readable on all other running nodes. */
-  async allSeen(facts: readonly Fact[], budgetMs: number, signal: AbortSignal): Promise<boolean> {
-    const { time } = this.#modules;
-    const everywhere = async () => (facts.every((fact) => this.#unseenBy(fact).length === 0) ? true : null);
-    return (await poll(everywhere, { everyMs: 10, budgetMs, signal, time })) !== null;
+  /** Whether each of these is readable on all other running nodes. */
+  areSeen(facts: readonly Fact[]): boolean {
+    return facts.every((fact) => this.#unseenBy(fact).length === 0);
   }
 
   #unseenBy(fact: Fact): readonly string[] {
@@ -164,21 +162,16 @@ export class UniqueFacts {
   }
 }
 
-/** The longest time until a write became readable on a reader, over all writes acknowledged since `from`. */
-export function longestUnseenMs(
+/** The longest time until one of these writes became readable on a reader, and when it was acknowledged. */
+export function longestUnseen(
   facts: readonly Fact[],
-  from: number,
   readers: readonly string[],
   now: number,
-): number {
-  const times = facts.flatMap((fact) =>
-    fact.ackedAt < from
-      ? []
-      : readers
-          .filter((reader) => reader !== fact.node)
-          .map((reader) => (fact.seenAt.get(reader) ?? now) - fact.ackedAt),
+): { readonly from: number; readonly ms: number } | undefined {
+  const times = facts.flatMap(({ node, ackedAt: from, seenAt }) =>
+    readers.filter((one) => one !== node).map((one) => ({ from, ms: (seenAt.get(one) ?? now) - from })),
   );
-  return Math.max(0, ...times);
+  return times.toSorted((a, b) => a.ms - b.ms).at(-1);
 }
 
 function prefixOf(writer: string): string {

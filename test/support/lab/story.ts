@@ -93,3 +93,10 @@ export class Story {
     return this.lines.toSorted((a, b) => a.time - b.time);
   }
 }
+
+/** A sample in which the lab waited for a processor for this share of the time, and ran for the rest. */
+export function starved(from: number, to: number, share = 1): Op {
+  const ms = to - from;
+  const lab = { ranMs: ms - share * ms, waitedMs: share * ms, usedMs: 0 };
+  return { ...OBSERVED.cpu.op({ ms, lateMs: 0, lab, cluster: { cores: 2, nodes: {} } }), time: to };
+}

@@ -33,6 +33,9 @@ import {
 } from './image.ts';
 import { LatticeContainer, STATE_ROOT } from './node.ts';
 import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from './lend-clocks.ts';
+import { openCpuReader } from './cpu-reader.ts';
+import type { CpuReader } from './cpu-reader.ts';
+import type { ClusterCpuTimes } from '../cpu-times.ts';
 import { firstBytes } from './first-byte.ts';
 
 /** Larger clusters grow in waves. When fifty nodes started together on a busy machine, one did not answer in time. */
@@ -85,6 +88,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   #template: Inspection | null = null;
   readonly #adding = new Serial();
   #newcomers = 0;
+  #cpuReader: Promise<CpuReader> | null = null;
   /** the volume on the disk that all replicas share; null: none */
   #sharedDisk: string | null = null;
 
@@ -107,6 +111,10 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     return needsOwnNodes && this.isAdopted
       ? 'it needs a lattice that the lab has started'
       : super.lacks(capability);
+  }
+
+  async cpuTimes(): Promise<ClusterCpuTimes> {
+    return (await (this.#cpuReader ??= openCpuReader(this)))(this.nodes);
   }
 
   /** Whether the engine had this image when the cluster started. */

@@ -16,6 +16,8 @@ import type { Link } from './links.ts';
 import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import { DIRECTORY_PREFIX, Reaper, removeLabDirectory, writeRunFile } from '../../../plugin.ts';
 import type { CloseReport, Network } from '../../../plugin.ts';
+import { localCpuTimes } from '../cpu-times.ts';
+import type { ClusterCpuTimes } from '../cpu-times.ts';
 import { freePorts } from './free-ports.ts';
 import { ProcessNode } from './node.ts';
 import { LATTICE_PORTS } from '../ports.ts';
@@ -104,6 +106,15 @@ export class ProcessCluster implements LatticeCluster {
       await this.#add({ httpPort: httpPorts[i] ?? at(ports, i), p2pPort: at(ports, count + i) });
     }
     await Promise.all(this.#nodes.map((node) => node.start()));
+  }
+
+  async cpuTimes(): Promise<ClusterCpuTimes> {
+    if (localCpuTimes(process.pid) === null) throw new Error('only Linux shows how long processes wait');
+    const nodes = this.#nodes.flatMap(({ name, pid }) => {
+      const times = pid === null ? null : localCpuTimes(pid);
+      return times === null ? [] : [[name, times] as const];
+    });
+    return { cores: os.availableParallelism(), nodes: new Map(nodes) };
   }
 
   close(): Promise<CloseReport> {

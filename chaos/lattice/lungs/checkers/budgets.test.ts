@@ -1,5 +1,6 @@
 import { judge } from '../../../../test/support/lab/judge.ts';
-import { header } from '../../../../test/support/lab/story.ts';
+import { header, starved } from '../../../../test/support/lab/story.ts';
+import { OBSERVED } from '../../observations.ts';
 import { budgets } from './budgets.ts';
 import type { Op } from '../../../core/history/op.ts';
 import { LAB } from '../../../core/history/events.ts';
@@ -15,16 +16,33 @@ function verdictOf(backend: string, times: readonly (number | null)[], more: obj
 it.each([
   ['simulated', 1_500, 'pass'],
   ['simulated', 1_501, 'fail'],
-  ['containers', 8_000, 'pass'],
-  ['containers', 8_001, 'fail'],
-  ['processes', 15_000, 'fail'],
+  ['containers', 4_500, 'pass'],
+  ['containers', 4_501, 'fail'],
   ['processes', null, 'fail'],
 ])('on %s, a failover of %s ms is a %s', (backend, ms, verdict) => {
   expect(verdictOf(backend, [ms])).toBe(verdict);
 });
 
-it('gives the recovery of real nodes more time, but not ten times its budget', () => {
-  expect([15_000, 20_000].map((ms) => verdictOf('containers', [ms], RECOVERY))).toEqual(['pass', 'fail']);
+it('gives a node that has flapped more time to recover', () => {
+  const flaps = Array.from({ length: 8 }, (_, i) => ({
+    ...OBSERVED.status.op({ mode: i % 2 === 0 ? 'P2P' : 'HTTP', forced: null, p2pUp: 1, httpUp: 1 }, 'a'),
+    time: i * 100,
+  }));
+  const recovery = { ...RECOVERY, from: 1_000 };
+  expect([6_000, 6_001].map((ms) => verdictOf('containers', [ms], recovery))).toEqual(['pass', 'fail']);
+  expect([10_500, 10_501].map((ms) => verdictOf('containers', [ms], recovery, ...flaps))).toEqual([
+    'pass',
+    'fail',
+  ]);
+});
+
+it.each([
+  [4_000, 0.9, 'pass'],
+  [8_000, 0.5, 'pass'],
+  [10_000, 0.5, 'fail'],
+  [8_000, 0.9, 'unknown'],
+])('a failover of %i ms, of which the share %s was starved, is a %s', (ms, share, verdict) => {
+  expect(verdictOf('containers', [ms], {}, starved(0, ms, share))).toBe(verdict);
 });
 
 it.each([

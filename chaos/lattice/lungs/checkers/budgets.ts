@@ -1,16 +1,18 @@
 /**
  * Every measured time stays within its limit. In the simulator, the limit is the budget of DESIGN section 8. On real
- * nodes it is generous, because a budget is a p99 on a quiet machine; a miss below the limit is only counted. With
+ * nodes it is three times that, on the unstarved clock; a miss below the limit is only counted. With
  * strict timing, real nodes must also meet their budgets, over enough samples.
  */
 import { judged, LAB, seriesOf, sometimes } from '../../../plugin.ts';
 import type { Checker, Checking, Condition, Finding, Op, OpOf, Violation } from '../../../plugin.ts';
-import { limitMs, RECOVERY } from '../../budgets.ts';
+import { RECOVERY } from '../../budgets.ts';
+import { Reachability } from '../../reachability.ts';
+import { UnstarvedClock } from '../../unstarved-clock.ts';
 
 export const budgets: Checker = {
   name: 'budgets',
   claim: 'no time is far beyond its budget',
-  begin: () => new Budgets(),
+  begin: (nodes, share) => new Budgets(nodes, share(Reachability)),
 };
 
 /**
@@ -19,34 +21,38 @@ export const budgets: Checker = {
  */
 export const STRICT_SAMPLES = 20;
 
-/** A scenario may name a budget of its own, beyond the limits of the table. Real nodes may take this multiple of it. */
-const TOLERANCE = 3;
-
-type Measured = OpOf<typeof LAB.measured>['value'] & { readonly budgetMs: number };
+type Measured = OpOf<typeof LAB.measured>['value'] & { readonly budgetMs: number; readonly at: number };
 
 class Budgets implements Checking {
   readonly #measured: Measured[] = [];
   readonly #unmeasured: OpOf<typeof LAB.unmeasured>['value'][] = [];
-  #backend = 'simulated';
+  readonly #clock = new UnstarvedClock();
+  readonly #nodes: readonly string[];
+  readonly #reachability: Reachability;
+
+  constructor(nodes: readonly string[], reachability: Reachability) {
+    this.#nodes = nodes;
+    this.#reachability = reachability;
+  }
 
   add(op: Op): void {
-    if (LAB.run.is(op)) this.#backend = op.value.backend;
+    this.#clock.add(op);
     if (LAB.unmeasured.is(op)) this.#unmeasured.push(op.value);
     if (LAB.measured.is(op) && op.value.budgetMs !== null)
-      this.#measured.push({ ...op.value, budgetMs: op.value.budgetMs });
+      this.#measured.push({ ...op.value, budgetMs: op.value.budgetMs, at: op.time });
   }
 
   verdict(): Finding {
     const all = this.#measured;
-    const strict = all.filter(({ isStrict }) => isStrict === true && this.#backend !== 'simulated');
+    const strict = all.filter(({ isStrict }) => isStrict === true && !this.#reachability.isSimulated);
     const kinds = [...Map.groupBy(strict, ({ what }) => seriesOf(what)).values()];
     const tooOften = kinds.flatMap((samples) => {
       const missed = samples.filter(isMissed);
       return missed.length > Math.max(1, samples.length / STRICT_SAMPLES) ? missed : [];
     });
-    const late = all.filter((one) => (one.ms ?? Infinity) > this.#limitOf(one) || tooOften.includes(one));
+    const late = all.filter((one) => this.#isLate(one) || tooOften.includes(one));
     const met = all.length - all.filter(isMissed).length;
-    return sometimes(
+    const finding = sometimes(
       judged(late.map(violation), `${met} of ${all.length} budgets met`),
       [all.length > 0, 'nothing with a budget was measured'],
       ...this.#unmeasured.map(({ what, why }): Condition => [false, `not measured: ${what} (${why})`]),
@@ -55,12 +61,15 @@ class Budgets implements Checking {
         `${first?.what ?? ''}: ${count} samples, and strict timing needs ${STRICT_SAMPLES}`,
       ]),
     );
+    return this.#clock.qualify(finding);
   }
 
-  #limitOf(measured: Measured): number {
-    if (this.#backend === 'simulated') return measured.budgetMs;
-    const what = measured.what === RECOVERY ? 'recovery' : 'failover';
-    return Math.max(limitMs(what, this.#backend), TOLERANCE * measured.budgetMs);
+  #isLate({ what, from, ms, budgetMs, at }: Measured): boolean {
+    const reachability = this.#reachability;
+    if (reachability.isSimulated) return (ms ?? Infinity) > budgetMs;
+    if (ms === null) return this.#clock.isLate(from, at, budgetMs) || !this.#clock.isTooStarved(from, at);
+    const dampings = what === RECOVERY ? this.#nodes.map((node) => reachability.dampingMs(node, from)) : [];
+    return this.#clock.isLate(from, from + ms, reachability.limitMs(budgetMs) + Math.max(0, ...dampings));
   }
 }
 

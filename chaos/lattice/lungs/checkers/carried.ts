@@ -1,7 +1,7 @@
 /**
  * P4: one lung is enough. While either lung connects two healthy nodes, directly or through others, a write that one of
- * them acknowledges becomes readable on the other within the limit. Nodes that were apart first get the time of a
- * recovery. A write that is still under way when they are disconnected counts for nothing.
+ * them acknowledges becomes readable on the other within the limit. A write gets the time of a recovery if it must
+ * be relayed, or while the cluster recovers. One that is under way when they are disconnected counts for nothing.
  */
 import { Calls, FAULT, judged, LAB, sometimes } from '../../../plugin.ts';
 import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
@@ -9,6 +9,7 @@ import { BUDGETS_MS } from '../../budgets.ts';
 import { FACT_PREFIX } from '../../keys.ts';
 import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';
+import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { writesOf } from '../../store/writes.ts';
 import { OBSERVED } from '../../observations.ts';
 
@@ -29,6 +30,7 @@ interface Fact {
 class Carried implements Checking {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
+  readonly #clock = new UnstarvedClock();
   readonly #calls = new Calls();
   readonly #facts: Fact[] = [];
   /** by key, then by node: when the key became readable */
@@ -43,6 +45,7 @@ class Carried implements Checking {
 
   add(op: Op): void {
     this.#reachability.add(op);
+    this.#clock.add(op);
     for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#facts.push({ key, node, invokedAt, endedAt });
@@ -54,43 +57,42 @@ class Carried implements Checking {
 
   verdict(): Finding {
     const periods = this.#reachability.periods(0, this.#watchedUntil);
-    const limitMs = this.#reachability.arrivalLimitMs;
-    const recoveryMs = this.#reachability.recoveryLimitMs;
+    const { arrivalLimitMs, recoveryLimitMs } = this.#reachability;
     const violations: Violation[] = [];
     const counts = { arrived: 0, crossed: 0 };
     let isCutToBlame = false;
     for (const { key, node, invokedAt, endedAt } of this.#facts) {
-      const near = periods.filter(
-        ({ from, to }) => to > invokedAt - recoveryMs && from < endedAt + recoveryMs,
-      );
-      const relevant = near.filter(({ to }) => to > invokedAt);
-      for (const reader of relevant[0]?.readersOf(node) ?? []) {
-        const apart = near.findLast((one) => one.to <= invokedAt && !one.readersOf(node).includes(reader));
-        const dueAt = Math.max(endedAt + limitMs, (apart?.to ?? -Infinity) + recoveryMs);
+      const later = periods.filter(({ to }) => to > invokedAt);
+      for (const reader of later[0]?.readersOf(node) ?? []) {
         const seenAt = this.#seen.get(key)?.get(reader) ?? Infinity;
-        const waited = relevant.filter(({ from }) => from < Math.min(seenAt, dueAt));
-        if (seenAt <= dueAt) {
-          counts.arrived += 1;
-          if (waited.every((period) => period.isCut(node, reader))) counts.crossed += 1;
-        } else if (
-          dueAt < this.#watchedUntil &&
-          waited.every((one) => one.readersOf(node).includes(reader))
+        const parted = later.find((one) => one.from >= seenAt || !one.readersOf(node).includes(reader));
+        const until = Math.min(seenAt, parted?.from ?? this.#watchedUntil);
+        const waited = later.filter(({ from }) => from < until);
+        const isRecovering =
+          this.#clock.elapsedMs(this.#reachability.healedAt(until), endedAt) < recoveryLimitMs;
+        const isRelayed = waited.some((period) => !period.isLinked(node, reader));
+        if (
+          this.#clock.isLate(endedAt, until, isRecovering || isRelayed ? recoveryLimitMs : arrivalLimitMs)
         ) {
           isCutToBlame ||= waited.some((period) => period.isCut(node, reader));
           violations.push({
-            what: `${key} had not reached ${reader} after ${Math.round(dueAt - endedAt)} ms`,
+            what: `${key} had not reached ${reader} after ${Math.round(until - endedAt)} ms`,
             at: endedAt,
             node: reader,
           });
+        } else if (until === seenAt) {
+          counts.arrived += 1;
+          if (waited.every((period) => period.isCut(node, reader))) counts.crossed += 1;
         }
       }
     }
     const finding = judged(violations, `${counts.arrived} arrivals, ${counts.crossed} of them across a cut`);
-    return sometimes(
+    const covered = sometimes(
       { ...finding, promises: counts.crossed > 0 || isCutToBlame ? ['P2', 'P4'] : ['P2'] },
       [counts.arrived > 0, 'no write reached another node'],
       [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), 'no write crossed a cut'],
     );
+    return this.#clock.qualify(covered);
   }
 
   #mustCross(period: Period): boolean {

@@ -1,7 +1,7 @@
 import type { SyncMode } from '../../../../node/protocol/events.ts';
 import { faultFacts } from '../../../../test/support/lab/fault-facts.ts';
 import { judge } from '../../../../test/support/lab/judge.ts';
-import { header } from '../../../../test/support/lab/story.ts';
+import { header, starved } from '../../../../test/support/lab/story.ts';
 import type { FaultSpec } from '../../../core/fault-spec.ts';
 import { bridge, isolate } from '../../../core/grudges.ts';
 import { repeatsKeystream } from '../capture.ts';
@@ -19,7 +19,7 @@ const P2P_CUT = cut('p2p');
 describe('mode-honesty', () => {
   it.each<[string, FaultSpec, Record<number, SyncMode>]>([
     ['HTTP while P2P is cut', P2P_CUT, { 2_000: 'HTTP', 22_000: 'P2P' }],
-    ['the same, late on a busy machine', P2P_CUT, { 8_000: 'HTTP', 35_000: 'P2P' }],
+    ['the same, just within the limits', P2P_CUT, { 5_500: 'HTTP', 27_000: 'P2P' }],
     ['NONE while both lungs are cut', cut(), { 2_000: 'NONE', 22_000: 'P2P' }],
     ['P2P while HTTP is cut', cut('http'), {}],
     ['NONE while the others are down', { kind: 'kill', nodes: ['b', 'c'] }, { 2_000: 'NONE', 22_000: 'P2P' }],
@@ -34,12 +34,8 @@ describe('mode-honesty', () => {
 
   it.each<[string, FaultSpec, Record<number, SyncMode>]>([
     ['P2P', P2P_CUT, {}],
-    ['P2P', P2P_CUT, { 16_000: 'HTTP', 22_000: 'P2P' }],
-    [
-      'P2P',
-      P2P_CUT,
-      { 2_000: 'HTTP', 3_000: 'P2P', 7_000: 'HTTP', 8_000: 'P2P', 12_000: 'HTTP', 22_000: 'P2P' },
-    ],
+    ['P2P', P2P_CUT, { 7_000: 'HTTP', 22_000: 'P2P' }],
+    ['HTTP', P2P_CUT, { 2_000: 'HTTP', 29_000: 'P2P' }],
     ['HTTP', P2P_CUT, { 2_000: 'HTTP' }],
     ['HTTP', cut(), { 2_000: 'HTTP', 22_000: 'P2P' }],
     ['NONE', cut('http'), { 2_000: 'NONE', 21_000: 'P2P' }],
@@ -56,9 +52,20 @@ describe('mode-honesty', () => {
     expect(judge(modeHonesty, [first, ...lines]).verdict).toBe('fail');
   });
 
-  it('fails a mode whose lung has no peer', () => {
+  it('fails a real node that flaps, unless the machine has stalled', () => {
+    const flaps = says({ 8_000: 'HTTP', 8_500: 'P2P', 15_000: 'HTTP', 15_500: 'P2P' });
+    expect(judge(modeHonesty, run(cut('http'), flaps)).verdict).toBe('fail');
+    expect(judge(modeHonesty, run(cut('http'), [...flaps, starved(13_000, 14_000)])).verdict).toBe('pass');
+  });
+
+  it('does not count starved time', () => {
+    const late = says({ 7_000: 'HTTP', 22_000: 'P2P' });
+    expect(judge(modeHonesty, run(P2P_CUT, [...late, starved(2_000, 4_000)])).verdict).toBe('pass');
+  });
+
+  it('fails a mode whose lung has no peer, however starved the machine is', () => {
     const lonely = status('b', 700, 'P2P', 0);
-    expect(judge(modeHonesty, run(cut('http'), [lonely])).verdict).toBe('fail');
+    expect(judge(modeHonesty, run(cut('http'), [lonely, starved(0, END)])).verdict).toBe('fail');
   });
 
   it('expects the forced lung', () => {
@@ -84,13 +91,21 @@ describe('carried', () => {
   const BRIDGE: FaultSpec = { kind: 'partition', grudges: bridge(NODES, 'b'), how: 'drop' };
 
   it.each([P2P_CUT, cut('http'), BRIDGE])('demands that a write crosses during the cut: %j', (spec) => {
-    expect(judge(carried, run(spec, fact(2_000, { b: 2_100, c: 9_000 })))).toMatchObject({
+    expect(judge(carried, run(spec, fact(2_000, { b: 2_100, c: 4_900 })))).toMatchObject({
       verdict: 'pass',
       promises: ['P2', 'P4'],
     });
     expect(judge(carried, run(spec, fact(2_000, { b: 2_100, c: HEALED_AT + 100 }))).violations).toMatchObject(
-      [{ text: 'fact/a/2000 had not reached c after 8000 ms' }],
+      [{ text: 'fact/a/2000 had not reached c after 19095 ms' }],
     );
+  });
+
+  it('gives a relayed write more time than a direct one, and does not count starved time', () => {
+    const slow = fact(2_000, { b: 2_100, c: 7_000 });
+    expect(judge(carried, run(BRIDGE, slow)).verdict).toBe('pass');
+    expect(judge(carried, run(P2P_CUT, slow)).verdict).toBe('fail');
+    expect(judge(carried, run(P2P_CUT, [...slow, starved(3_000, 5_000)])).verdict).toBe('pass');
+    expect(judge(carried, run(P2P_CUT, [...slow, starved(2_000, 7_000)])).detail).toContain('too starved');
   });
 
   it('demands nothing across a cut of both lungs, and then does not claim P4', () => {
@@ -100,8 +115,8 @@ describe('carried', () => {
 
   it('gives nodes that were apart the time of a recovery', () => {
     const arriving = (at: number) => run(cut(), fact(HEALED_AT + 100, { b: at, c: at }));
-    expect(judge(carried, arriving(HEALED_AT + 14_000)).verdict).toBe('pass');
-    expect(judge(carried, arriving(HEALED_AT + 16_000)).verdict).toBe('fail');
+    expect(judge(carried, arriving(HEALED_AT + 6_000)).verdict).toBe('pass');
+    expect(judge(carried, arriving(HEALED_AT + 6_200)).verdict).toBe('fail');
   });
 
   it('takes a write that arrives only after the heal for no evidence', () => {

@@ -2,8 +2,9 @@
  * P3: the mode is honest. The faults in force determine what a node should report (../../reachability.ts). The checker
  * splits the run into spans with one expected mode, and demands:
  *
- * - within a span, the node reports other modes for no longer than the limit of a change, all in all;
- * - a simulated node keeps the expected mode once it has it. A real one may lose its peers on a busy machine;
+ * - a node never reports other modes for longer than the limit of a change;
+ * - it keeps the expected mode once it has it, unless the machine has just stalled. A real node may lose it once in a
+ *   span without that, because the lab does not see the stalls of a disk or a hypervisor;
  * - at no time does a node report a lung on which it counts no live peer itself.
  */
 import type { SyncMode } from '../../../../node/protocol/events.ts';
@@ -12,6 +13,7 @@ import type { Checker, Checking, Finding, Op, OpOf, Violation } from '../../../p
 import { BUDGETS_MS } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';
+import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const modeHonesty: Checker = {
@@ -20,6 +22,9 @@ export const modeHonesty: Checker = {
   promises: ['P3'],
   begin: (nodes) => new ModeHonesty(nodes),
 };
+
+/** So much starved time within so long before a wrong mode explains it: heartbeats were late. A guess. */
+const STALL = { starvedMs: 250, withinMs: 3_000 };
 
 interface Span {
   readonly node: string;
@@ -34,6 +39,7 @@ type Report = Span;
 class ModeHonesty implements Checking {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
+  readonly #clock = new UnstarvedClock();
   readonly #answers: Op[] = [];
   #steadyAt: number | null = null;
   #endedAt = 0;
@@ -45,6 +51,7 @@ class ModeHonesty implements Checking {
 
   add(op: Op): void {
     this.#reachability.add(op);
+    this.#clock.add(op);
     this.#endedAt = Math.max(this.#endedAt, op.time);
     if (OBSERVED.status.is(op) || OBSERVED.unreachable.is(op)) this.#answers.push(op);
     if (LAB.mark.is(op) && op.value === 'steady') this.#steadyAt ??= op.time;
@@ -68,7 +75,7 @@ class ModeHonesty implements Checking {
       ({ span }) => span.mode !== 'P2P' && span.to - span.from >= BUDGETS_MS.failover,
     );
     const silent = this.#nodes.filter((node) => reports.get(node)?.length === 0);
-    return sometimes(
+    const finding = sometimes(
       judged(
         violations,
         `${statuses.length} status changes, ${confirmed.length} periods judged, ${other} of them outside P2P`,
@@ -76,6 +83,7 @@ class ModeHonesty implements Checking {
       [silent.length === 0, `${silent.join(', ')} never reported a mode`],
       [!hadToChange || other > 0, 'no node was seen to leave P2P when it had to'],
     );
+    return this.#clock.qualify(finding);
   }
 
   #reportsOf(node: string): readonly Report[] {
@@ -88,27 +96,40 @@ class ModeHonesty implements Checking {
   }
 
   #judge({ node, from, mode }: Span, reports: readonly Report[]): readonly Violation[] {
-    const wrong = reports.filter((report) => report.mode !== mode);
-    const ms = Math.round(wrong.reduce((sum, report) => sum + report.to - report.from, 0));
-    const last = wrong.at(-1);
-    if (last === undefined) return [];
-    if (ms > this.#reachability.modeLimitMs(mode))
-      return [
-        {
-          what: `${node} reported ${last.mode} for ${ms} ms, while ${mode} carried the data`,
-          at: from,
-          node,
-        },
-      ];
+    const wrong = wrongTimes(reports, mode);
+    const late = wrong.find((one) =>
+      this.#clock.isLate(one.from, one.to, this.#reachability.modeLimitMs(node, mode, one.from)),
+    );
+    if (late !== undefined) {
+      const what = `${node} reported ${late.mode} for ${Math.round(late.to - late.from)} ms`;
+      return [{ what: `${what}, while ${mode} carried the data`, at: late.from, node }];
+    }
     // The fault before this span may still change the mode.
     const settledAt = Math.max(
-      from + BUDGETS_MS.failover,
+      from + this.#reachability.limitMs(BUDGETS_MS.failover),
       reports.find((one) => one.mode === mode)?.from ?? Infinity,
     );
-    if (!this.#reachability.isSimulated || last.from <= settledAt) return [];
-    const at = Math.round(last.from);
-    return [{ what: `${node} reported ${last.mode} at ${at} ms, while ${mode} carried the data`, at, node }];
+    const relapse = wrong
+      .filter((one) => one.from > settledAt)
+      .filter((one) => this.#clock.starvedMs(one.from - STALL.withinMs, one.from) < STALL.starvedMs)
+      .at(this.#reachability.isSimulated ? 0 : 1);
+    if (relapse === undefined) return [];
+    const at = Math.round(relapse.from);
+    return [
+      { what: `${node} reported ${relapse.mode} at ${at} ms, while ${mode} carried the data`, at, node },
+    ];
   }
+}
+
+/** Joins the reports of other modes that follow each other. */
+function wrongTimes(reports: readonly Report[], mode: SyncMode): readonly Report[] {
+  const times: Report[] = [];
+  for (const report of reports.filter((one) => one.mode !== mode)) {
+    const last = times.at(-1);
+    if (last?.to === report.from) times[times.length - 1] = { ...report, from: last.from };
+    else times.push(report);
+  }
+  return times;
 }
 
 function spansOf(node: string, periods: readonly Period[]): readonly Span[] {

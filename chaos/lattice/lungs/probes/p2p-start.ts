@@ -1,6 +1,5 @@
 /** P4: a node whose libp2p cannot start says so in its log and its status, and serves (DESIGN, section 6). */
 import { poll } from '../../../plugin.ts';
-import { limitMs } from '../../budgets.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
 
@@ -33,7 +32,8 @@ export const p2pStart: FaultProbe = async (play, member) => {
         (await look()).every(({ wanted, found }) => wanted.includes(found)) || null;
       await poll(isRight, {
         everyMs: 200,
-        budgetMs: limitMs('recovery', play.cluster.backend),
+        budgetMs: play.reachability.recoveryLimitMs,
+        time: play.clock.stopwatch(play),
         signal: play.signal,
       });
       for (const probe of await look()) record(probe);

@@ -45,7 +45,8 @@ export const afterRestore: FaultProbe = async (context, member) => {
         const isThere = async (): Promise<true | null> => (await valuesOn(reader)) === SIBLINGS || null;
         await poll(isThere, {
           everyMs: 100,
-          budgetMs: context.reachability.arrivalLimitMs,
+          budgetMs: context.reachability.recoveryLimitMs,
+          time: context.clock.stopwatch(context),
           signal: context.signal,
         });
         recorder(

@@ -1,5 +1,6 @@
 import { judge } from '../../../../test/support/lab/judge.ts';
-import { header, NODES, Story } from '../../../../test/support/lab/story.ts';
+import { header, NODES, starved, Story } from '../../../../test/support/lab/story.ts';
+import type { Op } from '../../../core/history/op.ts';
 import { availability } from './availability.ts';
 
 const KEY = 'fact/1';
@@ -10,15 +11,17 @@ describe('availability', () => {
     expect(judge(availability, answering().lines, [...NODES, 'd']).verdict).toBe('unknown');
   });
 
-  it('has a tight limit in the simulator, and a generous one on real nodes', () => {
-    const slow = (backend: string, ms: number): readonly string[] => {
+  it('has three times the limit of the simulator on real nodes, and does not count starved time', () => {
+    const slow = (backend: string, ms: number, ...more: Op[]): readonly string[] => {
       const story = answering(backend);
       story.read('b', 5_000, KEY, [], ms);
+      story.lines.push(...more);
       return textsOf(story);
     };
     expect(slow('simulated', 2_100)).toEqual(['no successful read on b for 2100 ms']);
-    expect(slow('processes', 7_900)).toEqual([]);
-    expect(slow('processes', 8_100)).toEqual(['no successful read on b for 8100 ms']);
+    expect(slow('processes', 5_900)).toEqual([]);
+    expect(slow('processes', 6_100)).toEqual(['no successful read on b for 6100 ms']);
+    expect(slow('processes', 6_100, starved(6_000, 7_000))).toEqual([]);
   });
 
   it('fails on refusals long before that limit, even if the last try succeeds', () => {

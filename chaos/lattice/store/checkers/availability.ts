@@ -1,13 +1,14 @@
 /**
  * A running node answers reads and writes, even when it is cut off from all others. The checker follows the plain
- * writes and reads of the set workload, and looks for the longest time in which none succeeded on a node. A slow
+ * writes and reads of the set workload, and looks for the longest time in which none succeeded on a node. A starved
  * machine explains silence, but not refusals, so these have a tighter limit. Time in which the lab itself had stopped
  * the node, slowed it or filled its disk does not count.
  */
 import { Calls, judged, LAB, sometimes } from '../../../plugin.ts';
 import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
 import { excuses, FaultWindows } from '../../windows.ts';
-import { limitMs } from '../../budgets.ts';
+import { BUDGETS_MS, limitMs } from '../../budgets.ts';
+import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { FACT_PREFIX } from '../../keys.ts';
 import { STORE } from '../calls.ts';
 
@@ -35,6 +36,8 @@ interface Gap {
 
 class Availability implements Checking {
   readonly #windows = new FaultWindows();
+  readonly #clock = new UnstarvedClock();
+  readonly #nodeCount: number;
   readonly #calls = new Calls();
   /** by kind and node: the failures since the last success */
   readonly #open = new Map<string, Gap>();
@@ -46,10 +49,12 @@ class Availability implements Checking {
 
   constructor(nodes: readonly string[]) {
     this.#idle = new Set(nodes);
+    this.#nodeCount = nodes.length;
   }
 
   add(op: Op): void {
     this.#windows.add(op);
+    this.#clock.add(op);
     if (LAB.run.is(op)) this.#backend = op.value.backend;
     const call = this.#calls.add(op);
     if (!STORE.read.is(call) && !(STORE.write.is(call) && call.input.w === undefined)) return;
@@ -68,7 +73,7 @@ class Availability implements Checking {
   }
 
   verdict(): Finding {
-    const answerMs = limitMs('answer', this.#backend);
+    const answerMs = limitMs(BUDGETS_MS.answer, this.#backend, this.#nodeCount);
     const longest = { reads: 0, writes: 0 };
     const violations: Violation[] = [];
     for (const gap of [...this.#gaps, ...this.#open.values()].flatMap((one) =>
@@ -77,11 +82,11 @@ class Availability implements Checking {
       const { kind, how, node, from, to } = gap;
       const ms = Math.round(to - from);
       longest[kind] = Math.max(longest[kind], ms);
-      if (ms > (how === 'no' ? answerMs : REFUSED_MS_MAX))
+      if (how === 'no' ? this.#clock.isLate(from, to, answerMs) : ms > REFUSED_MS_MAX)
         violations.push({ what: `${describe(gap)} for ${ms} ms`, at: from, node });
     }
     const numbers = { unavailable_reads_ms_max: longest.reads, unavailable_writes_ms_max: longest.writes };
-    return sometimes(
+    const finding = sometimes(
       judged(
         violations,
         `longest gap on running nodes: ${longest.reads} ms without reads, ${longest.writes} ms without writes`,
@@ -89,6 +94,7 @@ class Availability implements Checking {
       ),
       [this.#idle.size === 0 && this.#hasRead, 'a write on every node, and a read'],
     );
+    return this.#clock.qualify(finding);
   }
 
   /** Removes the times in which a fault excused the node. After each, it may need the time of an answer to catch up. */

@@ -1,0 +1,105 @@
+/**
+ * The clock of all time limits on real nodes. It stands still while a node or the lab is starved of processor time, and
+ * runs while the nodes work or sleep. It follows from the samples in the history alone (./cpu-sampler.ts), so the waits
+ * of a run and its checkers agree. Safety checkers do not use it.
+ */
+import type { Finding, History, Op, Time } from '../plugin.ts';
+import { OBSERVED } from './observations.ts';
+import type { CpuSample } from './observations.ts';
+
+/** If the clock runs slower than this share of real time, a missed limit says nothing about the nodes. A guess. */
+const SPEED_MIN = 1 / 4;
+
+export const TOO_STARVED = 'the machine was too starved of processor time to tell';
+
+export class UnstarvedClock {
+  /** at the end of each sample: the starved time since the start of the run */
+  readonly #totals: { readonly at: number; readonly starvedMs: number }[] = [];
+  #isGuessed = false;
+  #doubt: string | null = null;
+  #limitUsed = 0;
+
+  add(op: Op): void {
+    if (!OBSERVED.cpu.is(op)) return;
+    if (this.#totals.length === 0) this.#totals.push({ at: op.time - op.value.ms, starvedMs: 0 });
+    this.#totals.push({ at: op.time, starvedMs: this.#starvedUntil(Infinity) + starvedMsOf(op.value) });
+    this.#isGuessed ||= op.value.cluster === null;
+  }
+
+  /** @param from and `to` on the history's clock */
+  starvedMs(from: number, to: number): number {
+    return this.#starvedUntil(to) - this.#starvedUntil(from);
+  }
+
+  elapsedMs(from: number, to: number): number {
+    return to - from - this.starvedMs(from, to);
+  }
+
+  isTooStarved(from: number, to: number): boolean {
+    return this.elapsedMs(from, to) < SPEED_MIN * (to - from);
+  }
+
+  /** Whether this took longer than its limit. If the machine was too starved to tell, `qualify` says so. */
+  isLate(from: number, to: number, limitMs: number): boolean {
+    const ms = this.elapsedMs(from, to);
+    this.#limitUsed = Math.max(this.#limitUsed, ms / limitMs);
+    if (to - from <= limitMs || !this.isTooStarved(from, to)) return ms > limitMs;
+    this.#doubt ??=
+      `${TOO_STARVED}: from ${Math.round(from)} ms on, something took ${Math.round(to - from)} ms, ` +
+      `and a node or the lab waited for a processor for ${Math.round(to - from - ms)} ms of them`;
+    return false;
+  }
+
+  /** Adds what the calls of `isLate` have found out about the machine to a checker's finding. A failure stands. */
+  qualify(finding: Finding): Finding {
+    if (this.#totals.length === 0) return finding;
+    const numbers = { ...finding.numbers, limit_used_percent_max: Math.round(100 * this.#limitUsed) };
+    if (finding.verdict !== 'fail' && this.#doubt !== null)
+      return { ...finding, numbers, verdict: 'unknown', detail: this.#doubt };
+    const note = this.#isGuessed ? '; waiting for a processor was not measured, so limits were doubled' : '';
+    return { ...finding, numbers, detail: finding.detail + note };
+  }
+
+  /** For one `poll` that begins now. It counts only sampled time, and never runs slower than `SPEED_MIN`. */
+  stopwatch({ history, time }: { readonly history: History; readonly time: Time }): Time {
+    const from = history.now();
+    const sampledMs = (): number => this.elapsedMs(from, this.#totals.at(-1)?.at ?? history.now());
+    return {
+      now: () => Math.max(sampledMs(), SPEED_MIN * (history.now() - from)),
+      epochMs: () => time.epochMs(),
+      wait: (ms, signal) => time.wait(ms, signal),
+    };
+  }
+
+  /** Within a sample, starved time is spread evenly. */
+  #starvedUntil(at: number): number {
+    let [low, high] = [0, this.#totals.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#totals[middle]?.at ?? at) < at) low = middle + 1;
+      else high = middle;
+    }
+    const [before, after] = [this.#totals[low - 1], this.#totals[low]];
+    if (before === undefined || after === undefined) return before?.starvedMs ?? 0;
+    const share = (at - before.at) / (after.at - before.at);
+    return before.starvedMs + share * (after.starvedMs - before.starvedMs);
+  }
+}
+
+/**
+ * The part of a sample that counts against no limit.
+ *
+ *   behind  = waited − slept, of the process for which that is largest; or how late the lab's timer was
+ *   starved = min(behind, length − processor time of all nodes / cores)
+ *
+ * A process that sleeps has caught up, so short waits do not add up and excuse a timer that is too long. The second
+ * term keeps nodes that burn the processor from excusing each other: their work needs that long on an idle machine too.
+ * Where the nodes cannot be measured, half of the time is excused.
+ */
+function starvedMsOf({ ms, lateMs, lab, cluster }: CpuSample): number {
+  const threads = [...(lab === null ? [] : [lab]), ...Object.values(cluster?.nodes ?? {})];
+  const behind = threads.map(({ ranMs, waitedMs }) => waitedMs - Math.max(0, ms - ranMs - waitedMs));
+  if (cluster === null) return Math.min(ms, Math.max(ms / 2, lateMs, ...behind));
+  const usedMs = Object.values(cluster.nodes).reduce((sum, node) => sum + node.usedMs, 0);
+  return Math.max(0, Math.min(Math.max(lateMs, ...behind), ms - usedMs / cluster.cores));
+}
