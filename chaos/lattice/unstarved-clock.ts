@@ -12,23 +12,32 @@ const SPEED_MIN = 1 / 4;
 
 export const TOO_STARVED = 'the machine was too starved of processor time to tell';
 
+/**
+ * What a limit is for. `work` is delayed by all starved time. A `timer` runs on while its process waits, and is delayed
+ * only by stalls: a sample counts as far as its starved time exceeds the rest.
+ */
+type Delayed = 'work' | 'timer';
+
 export class UnstarvedClock {
   /** at the end of each sample: the starved time since the start of the run */
-  readonly #totals: { readonly at: number; readonly starvedMs: number }[] = [];
+  readonly #totals: Readonly<Record<'at' | Delayed, number>>[] = [];
   #isGuessed = false;
   #doubt: string | null = null;
   #limitUsed = 0;
 
   add(op: Op): void {
     if (!OBSERVED.cpu.is(op)) return;
-    if (this.#totals.length === 0) this.#totals.push({ at: op.time - op.value.ms, starvedMs: 0 });
-    this.#totals.push({ at: op.time, starvedMs: this.#starvedUntil(Infinity) + starvedMsOf(op.value) });
+    const [{ ms }, starvedMs] = [op.value, starvedMsOf(op.value)];
+    const last = this.#totals.at(-1) ?? { at: op.time - ms, work: 0, timer: 0 };
+    if (this.#totals.length === 0) this.#totals.push(last);
+    const stalledMs = op.value.cluster === null ? starvedMs : Math.max(0, 2 * starvedMs - ms);
+    this.#totals.push({ at: op.time, work: last.work + starvedMs, timer: last.timer + stalledMs });
     this.#isGuessed ||= op.value.cluster === null;
   }
 
   /** @param from and `to` on the history's clock */
-  starvedMs(from: number, to: number): number {
-    return this.#starvedUntil(to) - this.#starvedUntil(from);
+  starvedMs(from: number, to: number, what: Delayed = 'work'): number {
+    return this.#starvedUntil(to, what) - this.#starvedUntil(from, what);
   }
 
   elapsedMs(from: number, to: number): number {
@@ -40,13 +49,13 @@ export class UnstarvedClock {
   }
 
   /** Whether this took longer than its limit. If the machine was too starved to tell, `qualify` says so. */
-  isLate(from: number, to: number, limitMs: number): boolean {
-    const ms = this.elapsedMs(from, to);
+  isLate(from: number, to: number, limitMs: number, what: Delayed = 'work'): boolean {
+    const ms = to - from - this.starvedMs(from, to, what);
     this.#limitUsed = Math.max(this.#limitUsed, ms / limitMs);
     if (to - from <= limitMs || !this.isTooStarved(from, to)) return ms > limitMs;
     this.#doubt ??=
       `${TOO_STARVED}: from ${Math.round(from)} ms on, something took ${Math.round(to - from)} ms, ` +
-      `and a node or the lab waited for a processor for ${Math.round(to - from - ms)} ms of them`;
+      `and a node or the lab waited for a processor for ${Math.round(this.starvedMs(from, to))} ms of them`;
     return false;
   }
 
@@ -72,7 +81,7 @@ export class UnstarvedClock {
   }
 
   /** Within a sample, starved time is spread evenly. */
-  #starvedUntil(at: number): number {
+  #starvedUntil(at: number, what: Delayed): number {
     let [low, high] = [0, this.#totals.length];
     while (low < high) {
       const middle = (low + high) >> 1;
@@ -80,9 +89,9 @@ export class UnstarvedClock {
       else high = middle;
     }
     const [before, after] = [this.#totals[low - 1], this.#totals[low]];
-    if (before === undefined || after === undefined) return before?.starvedMs ?? 0;
+    if (before === undefined || after === undefined) return before?.[what] ?? 0;
     const share = (at - before.at) / (after.at - before.at);
-    return before.starvedMs + share * (after.starvedMs - before.starvedMs);
+    return before[what] + share * (after[what] - before[what]);
   }
 }
 

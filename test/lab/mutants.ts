@@ -142,13 +142,15 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'mode-honesty',
   },
   {
+    // All five burn while HTTP carries, so on a small machine they also make each other wait.
     name: 'is slow because it burns the processor',
-    promise: 'P2',
+    promise: 'P4',
     edits: [
       {
         point: 'admit-each',
         code: (it) => `${it}
-          for (const from = process.cpuUsage(); process.cpuUsage(from).user < 50_000; );`,
+          const since = process.cpuUsage();
+          while (lung === 'http' && process.cpuUsage(since).user < 150_000) for (let i = 0; i < 1e5; i += 1);`,
       },
     ],
     scenario: 'p2p-cut',

@@ -58,9 +58,10 @@ describe('mode-honesty', () => {
     expect(judge(modeHonesty, run(cut('http'), [...flaps, starved(13_000, 14_000)])).verdict).toBe('pass');
   });
 
-  it('does not count starved time', () => {
+  it('excuses a late failover by a stall, but not by a machine that is only slow', () => {
     const late = says({ 7_000: 'HTTP', 22_000: 'P2P' });
     expect(judge(modeHonesty, run(P2P_CUT, [...late, starved(2_000, 4_000)])).verdict).toBe('pass');
+    expect(judge(modeHonesty, run(P2P_CUT, [...late, starved(0, 7_000, 0.5)])).verdict).toBe('fail');
   });
 
   it('fails a mode whose lung has no peer, however starved the machine is', () => {

@@ -97,9 +97,11 @@ class ModeHonesty implements Checking {
 
   #judge({ node, from, mode }: Span, reports: readonly Report[]): readonly Violation[] {
     const wrong = wrongTimes(reports, mode);
-    const late = wrong.find((one) =>
-      this.#clock.isLate(one.from, one.to, this.#reachability.modeLimitMs(node, mode, one.from)),
-    );
+    const isLate = (one: Report, what: 'work' | 'timer'): boolean =>
+      this.#clock.isLate(one.from, one.to, this.#reachability.modeLimitMs(node, mode, one.from), what);
+    // A node needs no work to leave P2P, only the timeout of its failure detector.
+    const stale = reports.filter((one) => one.mode === 'P2P' && mode !== 'P2P');
+    const late = stale.find((one) => isLate(one, 'timer')) ?? wrong.find((one) => isLate(one, 'work'));
     if (late !== undefined) {
       const what = `${node} reported ${late.mode} for ${Math.round(late.to - late.from)} ms`;
       return [{ what: `${what}, while ${mode} carried the data`, at: late.from, node }];
