@@ -85,7 +85,7 @@ export class Reachability {
 
   /** The last moment until then at which a fault was being healed; -Infinity: none. */
   healedAt(until: number): number {
-    const healed = this.#faults.all.filter(({ liftingAt }) => liftingAt <= until);
+    const healed = this.#windows().filter(({ liftingAt }) => liftingAt <= until);
     return Math.min(until, Math.max(...healed.map(({ goneAt }) => goneAt)));
   }
 

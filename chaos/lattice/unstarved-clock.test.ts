@@ -47,7 +47,7 @@ it('lets a wait count only sampled time, and end on a machine that stays starved
   now = 3_000;
   expect(stopwatch.now()).toBe(1_000);
   now = 20_000;
-  expect(stopwatch.now()).toBe(5_000);
+  expect(stopwatch.now()).toBe(4_000);
 });
 
 it('reads the times of a process, whatever its name is', () => {

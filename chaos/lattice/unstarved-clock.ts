@@ -8,7 +8,7 @@ import { OBSERVED } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 
 /** If the clock runs slower than this share of real time, a missed limit says nothing about the nodes. A guess. */
-const SPEED_MIN = 1 / 4;
+const SPEED_MIN = 1 / 5;
 
 export const TOO_STARVED = 'the machine was too starved of processor time to tell';
 
