@@ -142,15 +142,17 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'mode-honesty',
   },
   {
-    // All five burn while HTTP carries, so on a small machine they also make each other wait.
+    // All five burn 4 s when HTTP takes over, so on a small machine they also make each other wait.
     name: 'is slow because it burns the processor',
     promise: 'P4',
     edits: [
       {
         point: 'admit-each',
         code: (it) => `${it}
-          const since = process.cpuUsage();
-          while (lung === 'http' && process.cpuUsage(since).user < 150_000) for (let i = 0; i < 1e5; i += 1);`,
+          if (lung === 'http' && record.key.startsWith('fact/') && this.burntSince === undefined) {
+            this.burntSince = process.cpuUsage();
+            while (process.cpuUsage(this.burntSince).user < 4e6) for (let i = 0; i < 1e6; i += 1);
+          }`,
       },
     ],
     scenario: 'p2p-cut',
