@@ -157,11 +157,28 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'mode-honesty',
   },
   {
-    name: 'needs ten times its failover budget',
+    name: 'needs four times its failover budget',
     promise: 'P3',
-    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 15_000 };' }],
+    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 6_000 };' }],
     scenario: 'p2p-cut',
     caughtBy: 'mode-honesty',
+  },
+  {
+    // All five burn 4 s when HTTP takes over, so on a small machine they also make each other wait.
+    name: 'is slow because it burns the processor',
+    promise: 'P4',
+    edits: [
+      {
+        point: 'admit-each',
+        code: (it) => `${it}
+          if (lung === 'http' && record.key.startsWith('fact/') && this.burntSince === undefined) {
+            this.burntSince = process.cpuUsage();
+            while (process.cpuUsage(this.burntSince).user < 4e6) for (let i = 0; i < 1e6; i += 1);
+          }`,
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'carried',
   },
   {
     name: 'only changes its label when a lung is forced',

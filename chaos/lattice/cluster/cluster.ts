@@ -2,6 +2,7 @@
 import type { Cluster, ClusterNode, ClusterOptions, Preparation } from '../../plugin.ts';
 import type { Bank } from './bank.ts';
 import type { NodeClient } from './client.ts';
+import type { ClusterCpuTimes } from './cpu-times.ts';
 
 export interface LatticeCluster extends Cluster {
   readonly nodes: readonly LatticeNode[];
@@ -11,6 +12,8 @@ export interface LatticeCluster extends Cluster {
   readonly bank?: Bank | null;
   /** makes a client for a node without HTTP; absent: clients use the node's URL */
   readonly clientOf?: (node: LatticeNode) => NodeClient;
+  /** One call at a time. Rejects if this machine does not tell. Absent: the nodes need no processor. */
+  cpuTimes?(): Promise<ClusterCpuTimes>;
 }
 
 export interface LatticeNode extends ClusterNode {

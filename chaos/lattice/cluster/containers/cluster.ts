@@ -34,6 +34,9 @@ import {
 } from './image.ts';
 import { LatticeContainer, STATE_ROOT } from './node.ts';
 import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from './lend-clocks.ts';
+import { openCpuReader } from './cpu-reader.ts';
+import type { CpuReader } from './cpu-reader.ts';
+import type { ClusterCpuTimes } from '../cpu-times.ts';
 import { firstBytes } from './first-byte.ts';
 
 /** Larger clusters grow in waves. When fifty nodes started together on a busy machine, one did not answer in time. */
@@ -89,6 +92,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   readonly #adding = new Serial();
   #newcomers = 0;
   #hasLeavers = false;
+  #cpuReader: Promise<CpuReader> | null = null;
   /** the volume on the disk that all replicas share; null: none */
   #sharedDisk: string | null = null;
 
@@ -112,6 +116,10 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     return needsOwnNodes && this.isAdopted
       ? 'it needs a lattice that the lab has started'
       : super.lacks(capability);
+  }
+
+  async cpuTimes(): Promise<ClusterCpuTimes> {
+    return (await (this.#cpuReader ??= openCpuReader(this)))(this.nodes);
   }
 
   /** Whether the engine had this image when the cluster started. */

@@ -1,6 +1,8 @@
 # The sites of the ledger are node1 with node2, and node3 with node4. A step on the ledger names a node of its site.
 name: ledger
 hypothesis: 'payers overspend and repeat ids under a cut, a power loss, a cloned ledger and a restored node'
+setup: bank
+limits: small
 steps:
   - { isolate: [node1, node2], after: 1s, for: 5s }
   - { power-loss: all, after: 0ms, for: 100ms }

@@ -2,6 +2,8 @@
 name: lost-disk
 hypothesis: >-
   restores a node from an old copy, and wipes two: w=majority holds, and newcomers wait for the data
+setup: bank
+limits: small
 steps:
   - { backup: first, after: 0ms, for: 100ms }
   # The restored node cannot learn what it has forgotten.
