@@ -297,7 +297,9 @@ describe('the pack of a gate', () => {
 
   it('names the scenarios that it lacks', async () => {
     const textOf = async (all: Record<string, string>) => render(await verify(packed(all), null), false);
-    expect(await textOf(gateOf({}))).toMatch(/^PARTIAL: .* missing: p2p-start, .* restarts, .* power-loss, /m);
+    expect(await textOf(gateOf({}))).toMatch(
+      /^PARTIAL: .* missing: p2p-start, .* restarts, .* power-loss, /m,
+    );
     expect(await textOf(files)).not.toMatch(/PARTIAL|NOT JUDGED|not be judged/);
   });
 

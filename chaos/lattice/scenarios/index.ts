@@ -27,7 +27,18 @@ const CLUSTERS = {
     'scaling',
     'intruder',
   ],
-  bank: ['new-key', 'clock-jump', 'disk-full', 'power-loss', 'damaged-store', 'lost-disk', 'small-limits', 'failpoints', 'revocation', 'ledger'],
+  bank: [
+    'new-key',
+    'clock-jump',
+    'disk-full',
+    'power-loss',
+    'damaged-store',
+    'lost-disk',
+    'small-limits',
+    'failpoints',
+    'revocation',
+    'ledger',
+  ],
 };
 
 /** The scenarios that decide whether the lattice may be trusted, in this order. */

@@ -33,7 +33,12 @@ export class Faults {
   /** the last time at which all nodes lost their state before one recovery */
   readonly #allDestroyedAt: number;
 
-  constructor(nodes: readonly string[], windows: readonly FaultWindow[], recoveries: readonly Recovery[], times = MEMBER_TIMES) {
+  constructor(
+    nodes: readonly string[],
+    windows: readonly FaultWindow[],
+    recoveries: readonly Recovery[],
+    times = MEMBER_TIMES,
+  ) {
     this.#times = times;
     this.#nodes = nodes;
     this.#windows = windows.toSorted((a, b) => a.begunAt - b.begunAt);

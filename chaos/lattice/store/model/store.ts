@@ -5,7 +5,7 @@
  */
 import { isReserved } from '../../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { Calls } from '../../../plugin.ts';
+import { Calls, LAB } from '../../../plugin.ts';
 import type { Call, CallOf, Op, OpOf, Violation } from '../../../plugin.ts';
 import { FaultWindows } from '../../windows.ts';
 import { writesOf } from '../writes.ts';
