@@ -45,9 +45,22 @@ const Traffic = z.strictObject({
 });
 export type Traffic = z.infer<typeof Traffic>;
 
+/** What a process has added to its `CpuTimes` (./cluster/cpu-times.ts). */
+const CpuUse = z.strictObject({ ranMs: count, waitedMs: count, usedMs: count });
+
+/** The last `ms`. `lateMs`: how late the lab's timer was. null: this machine does not tell. */
+const CpuSample = z.strictObject({
+  ms: count,
+  lateMs: count,
+  lab: CpuUse.nullable(),
+  cluster: z.strictObject({ cores: z.int().min(1), nodes: z.record(ShortText, CpuUse) }).nullable(),
+});
+export type CpuSample = z.infer<typeof CpuSample>;
+
 export const OBSERVED = {
   /** the nodes have small limits: a stopped member counts for `stoppedMs`, and a silent one for `absenceMs` */
   limits: eventType('lattice', 'limits', z.strictObject({ stoppedMs: count, absenceMs: count })),
+  cpu: eventType('lattice', 'cpu', CpuSample),
   /** this key was readable on the node for the first time */
   seen: observation('seen', key),
   /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */

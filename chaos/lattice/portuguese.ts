@@ -15,13 +15,12 @@ export const TRANSLATIONS: Translations = {
   'traffic and reads are private': 'tráfego e leituras são privados',
   'no scenario kills all nodes at the moment when a writer loses its disk':
     'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
-  'only one member lies; no member is revoked (`test/lab/adversaries` does that)':
-    'só um membro mente; nenhum membro é revogado (`test/lab/adversaries` faz isso)',
+  'only one member lies': 'só um membro mente',
   'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge':
     'sem atualização, mudança de escala, memória cheia, `aethel restore`, início com o disco cheio, ' +
     'nem cópia anterior a um expurgo de tombstones',
-  'only the traffic between members is checked; closed reads and TLS of the API are not':
-    'só o tráfego entre membros é verificado; leituras fechadas e o TLS da API, não',
+  'client certificates, and the refusal of clients without TLS, are not checked':
+    'certificados de cliente e a recusa de clientes sem TLS não são verificados',
 
   // claims
   'every running node accepts reads and writes': 'todo nó ativo aceita leituras e escritas',
@@ -49,6 +48,13 @@ export const TRANSLATIONS: Translations = {
   'all nodes end with one root and the same values':
     'todos os nós terminam com uma só raiz e os mesmos valores',
   "every node's root matches its entries": 'a raiz de cada nó corresponde a seus registros',
+  'exactly the callers with the right may write and operate': 'só quem tem o direito pode escrever e operar',
+  'exactly the callers with the right may read': 'só quem tem o direito pode ler',
+  'a revoked member neither gets nor spreads new records':
+    'um membro revogado não recebe nem espalha registros novos',
+  'the operator revokes a member: it gets no new record, and none of its own is accepted':
+    'o operador revoga um membro: ele não recebe registros novos, e nenhum dos seus é aceito',
+  'member revoked': 'membro revogado',
   'non-members are rejected': 'quem não é membro é recusado',
   'sync_mode names the lung that carries data': 'sync_mode indica o pulmão que transporta os dados',
   'no write fails': 'nenhuma escrita falha',
@@ -88,8 +94,8 @@ export const TRANSLATIONS: Translations = {
     'força pulmões e corta o último de um nó: cada um informa seu modo, e as escritas o usam',
   'splits the cluster, then isolates a node: it reports NONE, all take writes, conflicts are kept':
     'divide o cluster, depois isola um nó: ele informa NONE, todos aceitam escritas, conflitos são mantidos',
-  'tries both lungs and the API without a secret, then a member forges records: all is refused':
-    'tenta os dois pulmões e a API sem segredo, depois um membro forja registros: tudo é recusado',
+  'tries both lungs without the cluster key, then a member forges records: all is refused':
+    'tenta os dois pulmões sem a chave do cluster, depois um membro forja registros: tudo é recusado',
   'one more member joins and lies in many ways: nothing is lost, and the others agree and serve':
     'mais um membro entra e mente de vários modos: nada se perde, e os demais concordam e atendem',
   'drops a fifth of all packets of two nodes, and delays those of a third: every write still arrives':
@@ -147,8 +153,8 @@ export const TRANSLATIONS: Translations = {
   'P2P port taken': 'porta P2P ocupada',
   '{mode} forced': '{mode} forçado',
   'automatic again': 'automático de novo',
-  'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.':
-    'As metas são para máquina sem carga. Sem --strict-timing, nós reais só reprovam acima de um limite generoso.',
+  'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.':
+    'Sem --strict-timing, nós reais reprovam acima do triplo da meta. A espera por um processador não conta.',
 
   // measured times
   '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',

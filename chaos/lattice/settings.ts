@@ -10,7 +10,9 @@ const Pace = z.strictObject({
   /** on every node */
   facts: pace.default({ writeEveryMs: 400, readEveryMs: 40 }),
   /** between the starts of two scripts, in the whole cluster */
-  scriptEveryMs: everyMs.default(200),
+  scriptEveryMs: everyMs.default(600),
+  /** between two generated operations, in the whole cluster */
+  operationEveryMs: everyMs.default(80),
   /** batches of new keys on every node, which make the state large; absent: none */
   bulk: z
     .strictObject({ everyMs, size: z.int().min(1).max(1_000) })
@@ -20,6 +22,8 @@ const Pace = z.strictObject({
 export type Pace = z.infer<typeof Pace>;
 
 export const Settings = z.strictObject({
+  /** `bank`: an operator, tokens with roles, TLS and closed reads (cluster/bank.ts) */
+  setup: z.enum(['default', 'bank']).default('default'),
   clients: Pace.prefault({}),
   /** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
   'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),

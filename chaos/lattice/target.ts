@@ -24,7 +24,7 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     properties: Object.keys(PROMISES),
     promises: PROMISES,
     budgetsSay:
-      'Budgets are for a quiet machine. Without --strict-timing, real nodes fail only beyond a generous limit.',
+      'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.',
     gate: GATE,
     scenarios: SCENARIOS,
     backends: ['containers', 'processes', 'simulated'],
@@ -44,9 +44,10 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
       const prepare = latticePreparationFor(specsOf(schedule));
       const count = LATTICE_SCHEMA.layout(nodes).nodes.length;
       const { seed } = schedule;
-      const limitsSeed = Settings.parse(schedule.settings).limits === 'small' ? seed : undefined;
+      const { setup, limits } = Settings.parse(schedule.settings);
       const cluster = await openCluster(backend, {
-        limitsSeed,
+        setup,
+        limitsSeed: limits === 'small' ? seed : undefined,
         ...build,
         ...options,
         nodes: count,

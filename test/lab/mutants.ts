@@ -157,11 +157,28 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'mode-honesty',
   },
   {
-    name: 'needs ten times its failover budget',
+    name: 'needs four times its failover budget',
     promise: 'P3',
-    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 15_000 };' }],
+    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 6_000 };' }],
     scenario: 'p2p-cut',
     caughtBy: 'mode-honesty',
+  },
+  {
+    // All five burn 4 s when HTTP takes over, so on a small machine they also make each other wait.
+    name: 'is slow because it burns the processor',
+    promise: 'P4',
+    edits: [
+      {
+        point: 'admit-each',
+        code: (it) => `${it}
+          if (lung === 'http' && record.key.startsWith('fact/') && this.burntSince === undefined) {
+            this.burntSince = process.cpuUsage();
+            while (process.cpuUsage(this.burntSince).user < 4e6) for (let i = 0; i < 1e6; i += 1);
+          }`,
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'carried',
   },
   {
     name: 'only changes its label when a lung is forced',
@@ -230,7 +247,21 @@ export const MUTANTS: readonly Mutant[] = [
     promise: 'P6',
     edits: [{ point: 'check-writer', code: () => 'return WITHOUT_TOKENS;' }],
     scenario: 'intruder',
-    caughtBy: 'members-only',
+    caughtBy: 'write-access',
+  },
+  {
+    name: 'with closed reads, an anonymous watch streams all data',
+    promise: 'P10',
+    edits: [{ point: 'check-reader', code: (it) => `if (!request.path.endsWith('/watch')) ${it}` }],
+    scenario: 'revocation',
+    caughtBy: 'read-access',
+  },
+  {
+    name: 'a revoked member goes on replicating',
+    promise: 'P6',
+    edits: [{ point: 'is-outsider', code: () => 'return false;' }],
+    scenario: 'revocation',
+    caughtBy: 'revoked-stays-out',
   },
   {
     name: 'checks no signature',
@@ -336,6 +367,19 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'write-acks',
   },
   {
+    name: 'counts one member too few for each that it has forgotten',
+    promise: 'P1',
+    edits: [
+      { point: 'dismiss-members', code: (it) => `this.forgotten = [...register.out].length; ${it}` },
+      {
+        point: 'members-needed',
+        code: (it) => it.replace('.count', '.count - (this.#roster.forgotten ?? 0)'),
+      },
+    ],
+    scenario: 'lost-disk',
+    caughtBy: 'write-acks',
+  },
+  {
     name: 'does not replicate deletes',
     promise: 'P1',
     edits: [{ point: 'admit-each', code: (it) => `${it} if (record.value === null) continue;` }],
@@ -361,6 +405,20 @@ export const MUTANTS: readonly Mutant[] = [
     promise: null,
     edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;' }],
     scenario: 'p2p-cut',
+    caughtBy: 'expiry',
+  },
+  {
+    name: 'drops the time-to-live of a write with a condition or w=',
+    promise: null,
+    edits: [
+      {
+        point: 'members-needed',
+        code: (it) => `${it}
+          if (precondition !== null || acks !== null)
+            write = { ...write, entries: write.entries.map(({ ttlMs, ...entry }) => entry) };`,
+      },
+    ],
+    scenario: 'halves',
     caughtBy: 'expiry',
   },
   {
@@ -396,6 +454,13 @@ export const MUTANTS: readonly Mutant[] = [
         code: () => 'if (seen.version === versionOf(before) || seen.version === null) return;',
       },
     ],
+    scenario: 'p2p-cut',
+    caughtBy: 'watch',
+  },
+  {
+    name: 'skips the changes that a resumed watch has missed',
+    promise: null,
+    edits: [{ point: 'resume-watch', code: () => 'this.#begin(changes.end, known.last);' }],
     scenario: 'p2p-cut',
     caughtBy: 'watch',
   },

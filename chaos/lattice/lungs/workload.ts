@@ -161,11 +161,10 @@ class LungClients implements Clients {
       round: 0,
     });
     context.progress('P2P and new writes everywhere');
-    await this.#untilServing();
+    await this.#untilLinked();
   }
 
-  /** Every node has P2P links to all others, takes writes, and shows theirs. */
-  async #untilServing(): Promise<void> {
+  async #untilLinked(): Promise<void> {
     const { members, observer } = this.#context;
     await until(this.#context, 'P2P between all nodes', RETURN_LIMIT_MS, () =>
       members.every(({ node }) => {
@@ -173,11 +172,11 @@ class LungClients implements Clients {
         return status?.sync_mode === 'P2P' && isLinkedWithAll(status, members.length);
       }),
     );
-    await keepWriting(this.#context, members);
   }
 
   async coolDown(): Promise<void> {
     await this.#context.time.wait(STABLE_MS, this.#context.signal);
-    await this.#untilServing();
+    await this.#untilLinked();
+    await keepWriting(this.#context, this.#context.members);
   }
 }

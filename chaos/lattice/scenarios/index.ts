@@ -27,7 +27,18 @@ const CLUSTERS = {
     'scaling',
     'intruder',
   ],
-  bank: ['new-key', 'clock-jump', 'disk-full', 'power-loss', 'damaged-store', 'lost-disk', 'ledger'],
+  bank: [
+    'new-key',
+    'clock-jump',
+    'disk-full',
+    'power-loss',
+    'damaged-store',
+    'lost-disk',
+    'small-limits',
+    'failpoints',
+    'revocation',
+    'ledger',
+  ],
 };
 
 /** The scenarios that decide whether the lattice may be trusted, in this order. */
@@ -37,7 +48,6 @@ export const GATE: readonly GateEntry[] = Object.entries(CLUSTERS).flatMap(([clu
 
 /** The last five compute their steps, so they are written in TypeScript. */
 const MORE = [
-  ...['failpoints', 'small-limits'].map(shipped),
   ...['crowd', 'dns-gone', 'far-sites', 'rolling-restart'].map(shipped),
   busyMachine,
   ledgerRandom,

@@ -3,6 +3,7 @@
  * (ADR 35). The list follows from the certificates in the replicated state, see `trust-closure.ts`. The roster also
  * admits nodes that are not on the list and have proved their identity.
  */
+import { always, sometimes } from '../assertions.ts';
 import type { Input, WriteOutcome, WriteRequest } from '../inputs-effects.ts';
 import type { Counting, LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
@@ -56,6 +57,8 @@ export interface RosterModules extends OutsidersModules {
   readonly mayAnswer: (id: NodeId) => boolean;
   /** its clock agrees with ours; null: it has not reported its clock */
   readonly hasOurTime: (id: NodeId) => boolean | null;
+  /** this node has fetched the members' records since its start */
+  readonly hasCaughtUp: () => boolean;
   /** the size of a majority of this many members */
   readonly majorityOf: (members: number) => number;
   /** this node takes writes */
@@ -80,6 +83,8 @@ export class Roster {
   /** it has reached a majority since it started */
   #hasSeenMajority = false;
   #toldAt = -Infinity;
+  /** the operator's list while it is arriving, and keeps nobody out yet */
+  #partialList: ReadonlySet<NodeId> | null = null;
 
   constructor(modules: RosterModules, options: MembershipOptions) {
     this.#modules = modules;
@@ -133,6 +138,7 @@ export class Roster {
     const answering = [self];
     const ids = view.active === null ? contact.ids() : Array.from(presence.known(), ({ id }) => id);
     for (const id of ids) if (presence.counts(id) && (mayAnswer(id) || isPresumed(id))) answering.push(id);
+    always(answering.length <= this.count, 'only members that count are reachable');
     return answering;
   }
 
@@ -211,6 +217,7 @@ export class Roster {
   learn(): void {
     const { step, presence } = this.#modules;
     this.#follow();
+    if (this.#partialList !== null && this.#mayEnforce(this.#partialList)) this.#enforce(this.#partialList);
     this.#outsiders.update();
     for (const { id, ...change } of presence.drainChanges())
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
@@ -219,6 +226,7 @@ export class Roster {
   /** @returns whether the input comes from an outsider, so that the other modules must not get it */
   rejects(input: Input): boolean {
     if (!('peer' in input) || input.type === 'twin' || !this.isOutsider(input.peer)) return false;
+    sometimes(true, 'a node that is no member is turned away');
     this.#outsiders.reject(input);
     return true;
   }
@@ -262,10 +270,35 @@ export class Roster {
       if (!list.has(id)) presence.dismiss(id, register.hasLeft(id));
     presence.setStopped(register.shutdowns);
     this.#list = list;
+    always(
+      byOperator !== null || ![...revoked].some((id) => list.has(id)),
+      'a revoked member is not on the list',
+    );
     // A member that left may come back; a revoked one may not.
-    if (byOperator !== null) this.#outsiders.follow((id) => byOperator.has(id));
+    if (byOperator !== null) this.#onOperatorList(byOperator);
     else if (this.#options.operator === null && (revoked.size > 0 || this.#outsiders.areNamed))
       this.#outsiders.follow((id) => !revoked.has(id));
+  }
+
+  /** A list that changes while nobody is heard comes from the store, or from the operator. */
+  #onOperatorList(list: ReadonlySet<NodeId>): void {
+    const { contact, isHeard } = this.#modules;
+    if (this.#outsiders.areNamed || ![...contact.ids()].some(isHeard)) this.#enforce(list);
+    else this.#partialList = list;
+  }
+
+  /**
+   * A newcomer gets the certificates in any order. If it enforced the first ones, it could cut off all members that have
+   * the others, for good. So it waits until the list has a member that it hears, or until it has caught up.
+   */
+  #mayEnforce(list: ReadonlySet<NodeId>): boolean {
+    const { contact, isHeard, hasCaughtUp } = this.#modules;
+    return hasCaughtUp() || [...contact.ids()].some((id) => list.has(id) && isHeard(id));
+  }
+
+  #enforce(list: ReadonlySet<NodeId>): void {
+    this.#partialList = null;
+    this.#outsiders.follow((id) => list.has(id));
   }
 
   /** Rumours do not count here: after a start, there are none yet about members across a partition. */

@@ -19,6 +19,7 @@ import { ALL_KEYS, inBoth, keysBehind, keysWithPrefix } from '../../../../node/p
 import { contenders } from '../../../../node/protocol/state/key-view.ts';
 import { proofDocument, signRoot } from '../../../../node/protocol/state/proof/proof-document.ts';
 import type { SignedRecord } from '../../../../node/protocol/state/record.ts';
+import type { Checks } from '../../../../sim/checks.ts';
 import type { Host } from '../../../../sim/host.ts';
 import { NodeUnreachableError, type FoundEntry, type NodeClient, type Store } from '../client.ts';
 import type { VirtualTime } from './time.ts';
@@ -42,11 +43,13 @@ export class SimulatedClient implements NodeClient {
   readonly #name: string;
   readonly #host: Host;
   readonly #time: VirtualTime;
+  readonly #checks: Checks;
 
-  constructor(name: string, host: Host, time: VirtualTime) {
+  constructor(name: string, host: Host, time: VirtualTime, checks: Checks) {
     this.#name = name;
     this.#host = host;
     this.#time = time;
+    this.#checks = checks;
   }
 
   async status(): Promise<StatusResponse> {
@@ -109,7 +112,11 @@ export class SimulatedClient implements NodeClient {
       delete: (key, options?: PutOptions) => write({ key, value: null }, options),
       batch: (entries, options?: PutOptions) =>
         this.#write(
-          entries.map((one) => ({ key: one.key, value: 'value' in one ? JSON.stringify(one.value) : null })),
+          entries.map((one) => ({
+            key: one.key,
+            value: 'value' in one ? JSON.stringify(one.value) : null,
+            ...('ttl_ms' in one && { ttlMs: one.ttl_ms }),
+          })),
           options,
         ),
       deletePrefix: async (prefix) => {
@@ -170,14 +177,20 @@ export class SimulatedClient implements NodeClient {
 
   async #write(entries: readonly WriteEntry[], options: PutOptions = {}): Promise<WrittenBatch> {
     const { w, timeoutMs = TIMEOUT_MS, ifMatch, ifNoneMatch } = options;
-    const acks = w === 'majority' || w === 'all' ? ({ need: w, timeoutMs } as const) : null;
+    const acks = w === 'majority' || w === 'all' || typeof w === 'number' ? { need: w, timeoutMs } : null;
     const condition = ifMatch !== undefined ? { ifMatch: [ifMatch] } : ifNoneMatch === '*' ? ANY_VALUE : null;
     if (!this.#host.isUp) throw new LatticeError(`${this.#name} is down`, 0);
     // Until then, the node does not know how many members there are.
     if (acks !== null && this.#host.core.initialSync !== 'done') throw new LatticeError('catching up', 503);
-    const outcome = await this.#ask<WriteOutcome>((done) =>
-      this.#host.write(entries, done, acks, condition),
-    ).catch((error: unknown) => {
+    const outcome = await this.#ask<WriteOutcome>((done) => {
+      const { restores } = this.#checks;
+      const answered = (answer: WriteOutcome): void => {
+        if (answer.ok && answer.written.length > 0)
+          this.#checks.acknowledge(this.#host, answer, restores, acks);
+        done(answer);
+      };
+      this.#host.write(entries, answered, acks, condition);
+    }).catch((error: unknown) => {
       throw error instanceof NodeUnreachableError ? new UnknownOutcomeError(error.message, 0) : error;
     });
     if (outcome.ok)
@@ -216,24 +229,22 @@ function entryOf(state: StateView, key: string): Listed | null {
   const [winner, ...siblings] = contenders(state.live(key));
   const version = state.versionOf(key);
   if (winner === undefined || version === null) return null;
-  const { expiresAt } = winner;
-  const expiry = expiresAt === undefined ? {} : { expires_at: expiresAt };
   return {
     key,
     ...shownOf(winner),
-    ...expiry,
     version,
     conflict: siblings.length > 0,
     siblings: siblings.map(shownOf),
   };
 }
 
-function shownOf({ value, id, dot, stamp }: SignedRecord) {
+function shownOf({ value, id, dot, stamp, expiresAt }: SignedRecord) {
   return {
     value: JSON.parse(value ?? 'null') as Json,
     deleted: value === null,
     version: id,
     author: dot.author,
     timestamp: stamp.wallMs,
+    ...(expiresAt !== undefined && { expires_at: expiresAt }),
   };
 }

@@ -19,11 +19,6 @@ export const PROPERTIES = {
     promises: [],
     needs: ['write'],
   },
-  'bad-input': {
-    claim: 'bad input gets a 4xx problem and changes nothing',
-    promises: ['P7'],
-    needs: ['bad-input'],
-  },
   'monotonic-reads': {
     claim: 'no node shows an older value after a newer one',
     promises: [],
@@ -49,7 +44,7 @@ export const PROPERTIES = {
     promises: [],
     needs: ['pages'],
   },
-  watch: { claim: 'a watch has every change of its node', promises: [], needs: ['event'] },
+  watch: { claim: 'a watch has every change of its node', promises: [], needs: ['event', 'resumed'] },
 } as const satisfies Record<
   string,
   { claim: string; promises: readonly PromiseId[]; needs: readonly Situation[] }
@@ -64,7 +59,6 @@ export const SITUATIONS = {
   majority: 'a write with w=majority',
   all: 'a write with w=all',
   conflict: 'a provably concurrent write',
-  'bad-input': 'a refusal of bad input',
   overwrite: 'a read after an overwrite',
   expired: 'a value that has expired',
   unexpired: 'a value before its expiry',
@@ -73,5 +67,6 @@ export const SITUATIONS = {
   batch: 'a read of a batch',
   'refused-batch': 'a refused batch',
   pages: 'a listing of several pages',
-  event: 'a watch of several changes',
+  event: 'a write that a watch must have',
+  resumed: 'a resumed watch',
 } as const;
