@@ -4,7 +4,7 @@
  * `always` states what this node's own code guarantees. It never checks input: if a peer, a client or a damaged store
  * could make a condition false, they could stop the node.
  *
- * @see TigerBeetle's TIGER_STYLE.md, "Safety"; Antithesis, "Sometimes assertions"
+ * @see TigerBeetle's Tiger Style, "Safety"; Antithesis, "Sometimes assertions"
  */
 
 /** The node's code is wrong, and its state in memory cannot be trusted. */

@@ -1,7 +1,7 @@
 /** Bugs that are planted both in real nodes (test/lab) and in simulated ones (mutants.ts). */
 import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
 
-/** Goes with every planted bug. Otherwise an `always` could stop the node before the checker under test sees the bug. */
+/** Goes with every planted bug. Otherwise an `always` could stop the node before a checker sees the bug. */
 export const withoutAssertions: Edit = { point: 'check-invariant', code: () => 'return;' };
 
 export const dropsAcknowledged: Edit = {

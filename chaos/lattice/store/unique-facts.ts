@@ -191,7 +191,10 @@ function prefixOf(writer: string): string {
   return `${FACT_PREFIX}${writer}/`;
 }
 
-/** @param facts of one writer, oldest first. @returns none, unless the node shows the oldest or, if asked, the newest */
+/**
+ * @param facts of one writer, oldest first
+ * @returns those that the node shows; none if it lacks the oldest and, with `readsNewest`, the newest
+ */
 async function readableOf<F extends Fact>(
   client: Member['client'],
   facts: readonly F[],
