@@ -65,14 +65,15 @@ export class SimulatedCluster implements LatticeCluster {
       return fate;
     };
     this.time = new VirtualTime(this.simulation);
-    this.#oracle = new Oracle(this.simulation, () => hosts, died);
+    const core =
+      limitsSeed === undefined ? CORE_DEFAULTS : withSmallLimits(CORE_DEFAULTS, smallLimitsOf(limitsSeed));
+    this.#oracle = new Oracle(this.simulation, core, () => hosts, died);
     const hosts: readonly Host[] = makeHosts(this.simulation, {
       seed,
       hosts: Array.from({ length: nodes }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
       topology: topologyOf(seed, nodes, null),
       wire: true,
-      core:
-        limitsSeed === undefined ? CORE_DEFAULTS : withSmallLimits(CORE_DEFAULTS, smallLimitsOf(limitsSeed)),
+      core,
       sabotage: {},
       watch: this.#oracle,
       keepsEvents: false,

@@ -2,7 +2,7 @@
  * The simulator's own checks (sim/checks.ts) in a run of the lab. They see disks and messages, which the lab's checkers
  * do not. A violation is reported like a broken assertion, as the death of a node, so `stays-up` fails the run.
  */
-import { CORE_DEFAULTS } from '../../../../node/protocol/defaults.ts';
+import type { CoreOptions } from '../../../../node/protocol/defaults.ts';
 import { Checks } from '../../../../sim/checks.ts';
 import type { PromiseId, Violation } from '../../../../sim/checks.ts';
 import { haveEqualRoots } from '../../../../sim/cluster.ts';
@@ -19,8 +19,8 @@ export class Oracle extends Checks {
   readonly #hosts: () => readonly Host[];
   readonly #died: (death: Death) => void;
 
-  constructor(world: World, hosts: () => readonly Host[], died: (death: Death) => void) {
-    super(world, hosts, { core: CORE_DEFAULTS, isFullMesh: true });
+  constructor(world: World, core: CoreOptions, hosts: () => readonly Host[], died: (death: Death) => void) {
+    super(world, hosts, { core, isFullMesh: true });
     [this.#world, this.#hosts, this.#died] = [world, hosts, died];
   }
 
