@@ -83,6 +83,13 @@ export class Reachability {
     return Math.max(this.limitMs(BUDGETS_MS.recovery), 5_000);
   }
 
+  /** Whether a fault excuses the node for refusing writes at this time. */
+  mayRefuse(node: string, at: number): boolean {
+    return excuses(this.#windows(), node, 'writes').some(
+      ({ begunAt, goneAt }) => begunAt <= at && at <= goneAt,
+    );
+  }
+
   /** The last moment until then at which a fault was being healed; -Infinity: none. */
   healedAt(until: number): number {
     const healed = this.#windows().filter(({ liftingAt }) => liftingAt <= until);

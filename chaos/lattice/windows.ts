@@ -97,7 +97,15 @@ export function excuses(
     'blurred',
     ...(operations === 'reads' ? [] : ['no-writes' as const]),
   ];
-  return windows.filter(({ effect, nodes }) => effects.includes(effect) && nodes.includes(node));
+  const own = windows.filter(({ effect, nodes }) => effects.includes(effect) && nodes.includes(node));
+  return operations === 'reads' ? own : own.map((window) => untilAdmitted(window, windows));
+}
+
+/** A wiped node has a new identity. It takes no writes before its admission arrives, which a cut may hold back. */
+function untilAdmitted(window: FaultWindow, all: readonly FaultWindow[]): FaultWindow {
+  if (window.spec.kind !== 'wipe') return window;
+  const cuts = all.filter(({ spec, begunAt }) => spec.grudges !== undefined && begunAt <= window.goneAt);
+  return { ...window, goneAt: Math.max(window.goneAt, ...cuts.map(({ goneAt }) => goneAt)) };
 }
 
 /** Whether one node can reach the other over this lung at this time; null: unknown. */

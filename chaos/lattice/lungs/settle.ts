@@ -36,7 +36,9 @@ export async function settle(context: Context): Promise<void> {
     const isCut = readers().some((reader) => now().isCut(member.node.name, reader));
     const label = context.recorder.label() + (isCut ? LARGEST : '');
     // A node that is alone must answer too, so the cut lasts until it has.
-    const mustServe = readers().length > 0 || now().modeOf(member.node.name) === 'NONE';
+    const isAlone = now().modeOf(member.node.name) === 'NONE';
+    const mustServe =
+      readers().length > 0 || (isAlone && !reachability.mayRefuse(member.node.name, history.now()));
     const fact = mustServe ? await facts.writeOne(member, {}, label) : null;
     if (fact !== null)
       await wait(reachability.recoveryLimitMs, () => readers().every((one) => fact.seenAt.has(one)));

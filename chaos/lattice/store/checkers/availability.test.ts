@@ -46,6 +46,18 @@ describe('availability', () => {
     story.fault({ kind: 'kill', nodes: ['b'] }, 9_000, 11_000, ['b']);
     expect(textsOf(story)).toEqual([]);
   });
+
+  it.each([
+    ['wipe', []],
+    ['kill', ['no successful write on b for 3005 ms']],
+  ])('excuses a node after a %s until a cut is healed only if it needs an admission', (kind, texts) => {
+    const story = answering('simulated');
+    for (let at = 6_000; at <= 12_000; at += 500)
+      story.write('b', at, KEY, at, {}, { type: 'fail', error: 'no' });
+    story.fault({ kind: 'partition', grudges: { b: ['a', 'c'] }, how: 'drop' }, 5_000, 12_000);
+    story.fault({ kind, nodes: ['b'] }, 6_000, 6_950, ['b']);
+    expect(textsOf(story)).toEqual(texts);
+  });
 });
 
 function answering(backend = 'processes'): Story {
