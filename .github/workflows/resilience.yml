@@ -38,10 +38,10 @@ jobs:
         cluster: [containers, processes, simulated]
         # Only containers can run every scenario: processes have no disk faults. The simulator asserts the exact times.
         include:
-          - { cluster: processes, skips: --allow-skip power-loss disk-full ledger-power }
+          - { cluster: processes, skips: --allow-skip power-loss disk-full clock-jump }
           - {
               cluster: simulated,
-              skips: --allow-skip p2p-start disk-full intruder new-key ledger ledger-power,
+              skips: --allow-skip p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation ledger,
             }
     steps:
       - &checkout

@@ -16,8 +16,8 @@ export const TRANSLATIONS: Translations = {
   'no scenario kills all nodes at the moment when a writer loses its disk':
     'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
   'only one member lies': 'só um membro mente',
-  'no upgrade, scaling, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge':
-    'sem atualização, mudança de escala, memória cheia, `aethel restore`, início com o disco cheio, ' +
+  'no upgrade, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge':
+    'sem atualização, memória cheia, `aethel restore`, início com o disco cheio, ' +
     'nem cópia anterior a um expurgo de tombstones',
   'client certificates, and the refusal of clients without TLS, are not checked':
     'certificados de cliente e a recusa de clientes sem TLS não são verificados',
@@ -128,8 +128,10 @@ export const TRANSLATIONS: Translations = {
     'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
   'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost':
     'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
-  'payers overspend and repeat ids under a cut, a power loss, a cloned ledger and a restored node':
-    'pagadores gastam além do saldo e repetem ids sob um corte, falta de energia, um livro-razão clonado e um nó restaurado',
+  'payers overspend and repeat ids under a cut, kills, a cloned ledger and a restored node':
+    'pagadores gastam além do saldo e repetem ids sob um corte, quedas, um livro-razão clonado e um nó restaurado',
+  'the same payers under a cut, and a power loss of all nodes':
+    'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
   "injects random faults for --duration, under the ledger's payers":
     'injeta falhas aleatórias por --duration, com os pagadores do livro-razão',
   'nodes sleep and crash at each of their failpoints: nothing is lost':

@@ -48,7 +48,7 @@ export const GATE: readonly GateEntry[] = Object.entries(CLUSTERS).flatMap(([clu
 
 /** The last five compute their steps, so they are written in TypeScript. */
 const MORE = [
-  ...['crowd', 'dns-gone', 'far-sites', 'rolling-restart'].map(shipped),
+  ...['crowd', 'dns-gone', 'far-sites', 'ledger-power', 'rolling-restart'].map(shipped),
   busyMachine,
   ledgerRandom,
   liar,
