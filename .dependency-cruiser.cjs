@@ -89,7 +89,7 @@ module.exports = {
       from: { path: '^chaos/' },
       to: {
         path: '^(node|bench|test)/',
-        pathNot: ['^node/http/schemas', folder('protocol'), '^test/support/'],
+        pathNot: ['^node/http/(schemas|openapi/document)', folder('protocol'), '^test/support/'],
       },
     },
     {

@@ -2,15 +2,14 @@
  * The set-up that we advise a bank (docs/how-to/secure.md): an operator, tokens with roles, TLS and closed reads. The
  * lab is the operator. Its key exists only in the lab's memory.
  */
-import { randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import tls from 'node:tls';
-import { saltedHash } from '../../../node/http/auth/tokens.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
 import { signCertificate, type MemberAction } from '../../../node/protocol/members/certificate.ts';
 import { identityFromSeed, SEED_BYTES } from '../../../node/protocol/state/signature.ts';
 import { NodeStartError, Serial } from '../../plugin.ts';
+import type { NodeState } from '../../plugin.ts';
 import { asking, START_ANSWER_LIMIT_MS } from './ask-node.ts';
-import type { LatticeNode } from './cluster.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
 /** Generated requests use the keys with this prefix. */
@@ -21,6 +20,11 @@ const ROLES = [
   'operate',
   ...['read', 'write'].flatMap((role) => [role, `${role}:${REQUEST_KEYS}`, `${role}:elsewhere/`]),
 ];
+
+interface Node {
+  readonly url: string;
+  readonly state: NodeState;
+}
 
 export class Bank {
   /** The first one is the lab's own. */
@@ -41,7 +45,7 @@ export class Bank {
   get tokensFile(): string {
     const [salt, created] = [randomBytes(16).toString('hex'), new Date().toISOString()];
     const tokens = this.tokens.map(({ id, roles, token }) => {
-      return { id, name: id, roles, salt, hash: saltedHash(salt, token), created };
+      return { id, name: id, roles, salt, hash: hash('sha256', salt + token), created };
     });
     return JSON.stringify({ version: 1, tokens });
   }
@@ -53,18 +57,18 @@ export class Bank {
   }
 
   /** Admits the first members in one call to one of them. @throws NodeStartError */
-  async admitFirst(nodes: readonly LatticeNode[]): Promise<void> {
-    const ids = await Promise.all(nodes.map((node) => this.idOf(node)));
+  async admitFirst(nodes: readonly Node[]): Promise<void> {
+    const ids = await Promise.all(nodes.map((node) => this.#idOf(node)));
     if (!ids.every((id) => id !== null) || !(await this.tell('admit', ids, nodes.slice(0, 1))))
       throw new NodeStartError('the cluster', 'its first members could not be admitted', '');
   }
 
   /** Call it after each start of a node. It tells all members that run, because any of them may be cut off. */
-  admitNewcomers(nodes: readonly LatticeNode[]): Promise<void> {
+  admitNewcomers(nodes: readonly Node[]): Promise<void> {
     return this.#admitting.run(async () => {
       if (this.#admitted.size === 0) return;
       const running = nodes.filter(({ state }) => state === 'running');
-      const ids = await Promise.all(running.map((node) => this.idOf(node)));
+      const ids = await Promise.all(running.map((node) => this.#idOf(node)));
       const newcomers = ids.filter((id) => id !== null).filter((id) => !this.#admitted.has(id));
       const members = running.filter((_, i) => this.#admitted.has(ids[i] ?? ''));
       if (newcomers.length > 0) await this.tell('admit', newcomers, members);
@@ -72,7 +76,7 @@ export class Bank {
   }
 
   /** As `aethel member admit`, `revoke` or `forget`. @returns whether one of these nodes has accepted it */
-  async tell(word: MemberAction, ids: readonly string[], at: readonly LatticeNode[]): Promise<boolean> {
+  async tell(word: MemberAction, ids: readonly string[], at: readonly Node[]): Promise<boolean> {
     // The time is part of a certificate's sequence, and no sequence may be used twice.
     const wallMs = (this.#signedAt = Math.max(Date.now(), this.#signedAt + 1));
     const certificates = ids.map((id, i) =>
@@ -87,11 +91,11 @@ export class Bank {
   }
 
   /** @returns null if it does not answer */
-  idOf(node: LatticeNode): Promise<string | null> {
+  #idOf(node: Node): Promise<string | null> {
     return this.#ask(node, async (client) => (await client.status()).peer_id);
   }
 
-  #ask<T>({ url }: LatticeNode, question: Parameters<typeof asking<T>>[1]): Promise<T | null> {
+  #ask<T>({ url }: Node, question: Parameters<typeof asking<T>>[1]): Promise<T | null> {
     return asking({ url, apiToken: this.apiToken }, question, START_ANSWER_LIMIT_MS).catch(() => null);
   }
 }

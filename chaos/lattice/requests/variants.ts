@@ -34,8 +34,18 @@ export const FOREIGN_KEY = `${REQUEST_KEYS.slice(0, -1)}-foreign`;
 
 /** By field, where the schema does not tell what is valid. Texts that are not listed have no valid variant. */
 const SAMPLES: Readonly<Record<string, unknown>> = {
-  ...{ key: KEY, prefix: SCOPE, start: KEY, end: KEY, after: KEY, value: 'changed', name: 'not-found' },
-  ...{ w: '1', from: 'now', mode: 'auto', gap: '0'.repeat(32), merkle_root: '0'.repeat(64) },
+  key: KEY,
+  prefix: SCOPE,
+  start: KEY,
+  end: KEY,
+  after: KEY,
+  value: 'changed',
+  name: 'not-found',
+  w: '1',
+  from: 'now',
+  mode: 'auto',
+  gap: '0'.repeat(32),
+  merkle_root: '0'.repeat(64),
 };
 
 const keyOf = (bytes: number): string => SCOPE.padEnd(bytes - 200, 'k') + 'é'.repeat(100);
@@ -46,7 +56,7 @@ const KEY_LIMITS: readonly Variant[] = [
 ];
 /** By field: the limits of DESIGN section 5, which JSON Schema cannot state. */
 const LIMITS: Readonly<Record<string, readonly Variant[]>> = {
-  ...{ key: KEY_LIMITS, prefix: KEY_LIMITS, start: KEY_LIMITS, end: KEY_LIMITS, after: KEY_LIMITS },
+  ...Object.fromEntries(['key', 'prefix', 'start', 'end', 'after'].map((name) => [name, KEY_LIMITS])),
   value: [
     ['has 64 KiB', 'v'.repeat(65_534), true],
     ['has 64 KiB and a byte', `${'v'.repeat(65_533)}é`, false],

@@ -281,8 +281,8 @@ export class Roster {
   }
 
   /**
-   * A newcomer gets the certificates in any order. If it enforced the first ones, it could cut off all members that have
-   * the others, for good. So it waits until the list has a member that it hears, or until it has caught up.
+   * A newcomer gets the certificates in any order. If it enforced the first ones, it could cut off all members that
+   * have the others, for good. So it waits until the list has a member that it hears, or until it has caught up.
    */
   #mayEnforce(list: ReadonlySet<NodeId>): boolean {
     const { contact, isHeard, hasCaughtUp } = this.#modules;

@@ -1,23 +1,23 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { RequestHandler } from 'express';
-import { disk } from '../../../node/config/exposure.ts';
-import { readTokens } from '../../../node/config/token-file.ts';
-import { CALLS } from '../../../node/http/openapi/calls.ts';
-import { apiServer } from '../../../test/support/api-server.ts';
-import type { ApiOptions } from '../../../test/support/api-server.ts';
-import { newDirectory } from '../../../test/support/directory.ts';
-import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { CheckerSet } from '../../core/checker.ts';
-import { seeded } from '../../core/util/seeded.ts';
-import { Bank } from '../cluster/bank.ts';
-import { LatticeClient } from '../cluster/client.ts';
-import { OBSERVED } from '../observations.ts';
-import type { Probe } from '../observations.ts';
-import { callersOf } from './callers.ts';
-import { generateRequests } from './generate.ts';
-import { Pass } from './pass.ts';
-import { REQUEST_CHECKERS } from './workload.ts';
+import { disk } from '../../node/config/exposure.ts';
+import { readTokens } from '../../node/config/token-file.ts';
+import { CALLS } from '../../node/http/openapi/calls.ts';
+import { apiServer } from '../support/api-server.ts';
+import type { ApiOptions } from '../support/api-server.ts';
+import { newDirectory } from '../support/directory.ts';
+import { FakeLattice } from '../support/fake-lattice.ts';
+import { CheckerSet } from '../../chaos/core/checker.ts';
+import { seeded } from '../../chaos/core/util/seeded.ts';
+import { Bank } from '../../chaos/lattice/cluster/bank.ts';
+import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { OBSERVED } from '../../chaos/lattice/observations.ts';
+import type { Probe } from '../../chaos/lattice/observations.ts';
+import { callersOf } from '../../chaos/lattice/requests/callers.ts';
+import { generateRequests } from '../../chaos/lattice/requests/generate.ts';
+import { Pass } from '../../chaos/lattice/requests/pass.ts';
+import { REQUEST_CHECKERS } from '../../chaos/lattice/requests/workload.ts';
 
 /** In a node, the core refuses reserved keys. */
 class Lattice extends FakeLattice {
@@ -52,11 +52,12 @@ it('fails open reads in a bank, and a wrong limit', async () => {
 
 it('fails a refused write that changes a key, and leaves a route without an answer open', async () => {
   const api = new Lattice();
-  const bug: RequestHandler = (request, response, next) => {
+  const bug: RequestHandler = async (request, response, next) => {
     if (request.path === '/metrics' && request.method === 'HEAD') return void response.sendStatus(503);
     if (request.method !== 'PUT' || request.headers.origin === undefined) return next();
     const key = decodeURIComponent(request.path.split('/').at(-1) ?? '');
-    void api.write([{ key, value: '1' }], null, null).then(() => next());
+    await api.write([{ key, value: '1' }], null, null);
+    next();
   };
   const verdicts = await verdictsOf(null, {}, { api, extensions: [bug] });
   expect(verdicts).toEqual({ ...PASSED, 'write-access': 'fail P6', 'read-access': 'unknown ' });
