@@ -8,6 +8,7 @@
  */
 import type { RecordId } from '../node/protocol/ids.ts';
 import { ANYBODY } from '../node/protocol/state/context.ts';
+import { isExpiry } from '../node/protocol/state/expiry.ts';
 import type { SignedRecord } from '../node/protocol/state/record.ts';
 
 export interface Logged {
@@ -89,11 +90,11 @@ export class RecordLog {
 
   /**
    * Records of this key that must live on every node; tombstones among them may be collected if the key has no live
-   * value.
+   * value. The tombstone of an expiry may be collected beside a value too, so it is left out (ADR 59).
    */
   expected(key: string): readonly SignedRecord[] {
     return this.of(key)
-      .filter((logged) => mustLive(logged) && !this.isCovered(logged.record))
+      .filter((logged) => mustLive(logged) && !isExpiry(logged.record) && !this.isCovered(logged.record))
       .map(({ record }) => record);
   }
 }
@@ -127,9 +128,10 @@ function knows(by: SignedRecord, record: SignedRecord): boolean {
   );
 }
 
-/** The greater record wins: by stamp, then author, then id. */
+/** The greater record wins: by stamp, then author, then id. The tombstone of an expiry loses against all others. */
 export function compareShown(a: SignedRecord, b: SignedRecord): number {
-  return compareStamps(a, b) || compareTexts(a.dot.author, b.dot.author) || compareTexts(a.id, b.id);
+  const byExpiry = Number(isExpiry(b)) - Number(isExpiry(a));
+  return byExpiry || compareStamps(a, b) || compareTexts(a.dot.author, b.dot.author) || compareTexts(a.id, b.id);
 }
 
 function compareStamps(a: SignedRecord, b: SignedRecord): number {

@@ -32,7 +32,7 @@ export async function runAndReport(options: RunOptions): Promise<Run> {
 export async function runGateAndReport(
   options: GateOptions,
   runOne = runAndReport,
-  isShown = (_: Gate): boolean => true,
+  isShown: (gate: Gate) => boolean = () => true,
 ): Promise<Gate> {
   const progress = new Progress(process.stdout, process.env);
   const gate = await runGate(options, { run: runOne, progress }).finally(() => progress.release());

@@ -27,7 +27,7 @@ export function inChapters(name: string, chapters: readonly Scenario[]): Scenari
         exceptions,
         chapters: planned.map(({ steps: _, ...chapter }) => chapter),
         steps: planned
-          .flatMap(roundsOf)
+          .flatMap((chapter) => roundsOf(chapter))
           .flatMap((steps, i) => steps.map((step) => ({ ...step, round: i + 1 })))
           .map((step, id) => ({ ...step, id })),
       };
