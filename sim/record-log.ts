@@ -131,7 +131,9 @@ function knows(by: SignedRecord, record: SignedRecord): boolean {
 /** The greater record wins: by stamp, then author, then id. The tombstone of an expiry loses against all others. */
 export function compareShown(a: SignedRecord, b: SignedRecord): number {
   const byExpiry = Number(isExpiry(b)) - Number(isExpiry(a));
-  return byExpiry || compareStamps(a, b) || compareTexts(a.dot.author, b.dot.author) || compareTexts(a.id, b.id);
+  return (
+    byExpiry || compareStamps(a, b) || compareTexts(a.dot.author, b.dot.author) || compareTexts(a.id, b.id)
+  );
 }
 
 function compareStamps(a: SignedRecord, b: SignedRecord): number {

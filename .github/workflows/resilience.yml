@@ -39,10 +39,9 @@ jobs:
         # Only containers can run every scenario: processes have no disk faults. The simulator asserts the exact times.
         include:
           - { cluster: processes, skips: --allow-skip power-loss disk-full clock-jump }
-          - {
-              cluster: simulated,
-              skips: --allow-skip p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation ledger,
-            }
+          - cluster: simulated
+            skips: >-
+              --allow-skip p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation ledger
     steps:
       - &checkout
         uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0

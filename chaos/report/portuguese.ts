@@ -44,7 +44,7 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   '{name}, first attempt': '{name}, primeira tentativa',
   'What each scenario has shown': 'O que cada cenário mostrou',
   '✓ held, ◐ held but checked only in part, ✕ broken, ? undecided, ! broken as known, · not tested':
-    '✓ confirmada, ◐ confirmada mas verificada só em parte, ✕ violada, ? indefinida, ! violada como previsto, · não testada',
+    '✓ confirmada, ◐ verificada só em parte, ✕ violada, ? indefinida, ! violada como previsto, · não testada',
   all: 'todos',
   'one cluster, in the chapters {names}': 'um cluster, nos capítulos {names}',
   'Not covered': 'Sem cobertura',

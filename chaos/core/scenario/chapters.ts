@@ -22,12 +22,12 @@ export function inChapters(name: string, chapters: readonly Scenario[]): Scenari
         version: 1,
         seed: options.seed,
         nodes: options.layout.nodes,
-        settings: planned.find(({ skipped }) => skipped === undefined)?.settings ?? {},
+        settings: planned.find(({ chapter }) => chapter.skipped === undefined)?.chapter.settings ?? {},
         claims: {},
         exceptions,
-        chapters: planned.map(({ steps: _, ...chapter }) => chapter),
+        chapters: planned.map(({ chapter }) => chapter),
         steps: planned
-          .flatMap((chapter) => roundsOf(chapter))
+          .flatMap(roundsOf)
           .flatMap((steps, i) => steps.map((step) => ({ ...step, round: i + 1 })))
           .map((step, id) => ({ ...step, id })),
       };
@@ -36,13 +36,16 @@ export function inChapters(name: string, chapters: readonly Scenario[]): Scenari
 }
 
 /** The seed depends on the name: chapters hit different nodes, and a chapter hits the same ones when it is alone. */
-function planOf(scenario: Scenario, options: ScheduleOptions): Chapter & { readonly steps: readonly Step[] } {
+function planOf(scenario: Scenario, options: ScheduleOptions): { chapter: Chapter; steps: readonly Step[] } {
   const { name, says, claims } = scenario;
   try {
     const { settings, steps } = scenario.schedule({ ...options, seed: crc32(name, options.seed) });
-    return { name, says, claims, settings, steps: steps.map((step) => ({ ...step, chapter: name })) };
+    return {
+      chapter: { name, says, claims, settings },
+      steps: steps.map((step) => ({ ...step, chapter: name })),
+    };
   } catch (error) {
     if (!(error instanceof ScenarioUnsupportedError)) throw error;
-    return { name, says, claims, settings: {}, steps: [], skipped: error.why };
+    return { chapter: { name, says, claims, settings: {}, skipped: error.why }, steps: [] };
   }
 }

@@ -45,10 +45,10 @@ function section({ title, note, head, rows }: Table, translations: Translations)
       ${said(text, translations)}${means === undefined ? null : html`<small>${said(means, translations)}</small>`}
     </th>`;
   const cell = ({ text, tone, run, chapter }: Cell, i: number): Markup => {
+    const anchor = chapter === undefined ? '' : `#${chapter}`;
     const link =
       run &&
-      html`<a
-        href="${encodeURIComponent(path.basename(run.directory))}/report.html${chapter === undefined ? '' : `#${chapter}`}"
+      html`<a href="${encodeURIComponent(path.basename(run.directory))}/report.html${anchor}"
         >${said(text, translations)}</a
       >`;
     return html`<td class="${kinds[i] ?? ''} t-${tone ?? 'none'}">${link ?? said(text, translations)}</td>`;
