@@ -48,10 +48,12 @@ export function reordersChain(modules: LiarModules): Lies {
   };
   const [oldest, middle, newest] = [commitOf(0), commitOf(1), commitOf(2)];
   log.seal(newest);
-  const { head } = log;
-  log.seal(middle);
-  log.load(head);
-  log.seal(oldest);
+  // A log refuses to go backwards, so each older commit gets one of its own.
+  for (const older of [middle, oldest]) {
+    const fork = new AuthorLog(modules.self, modules.sign);
+    fork.load(log.head);
+    fork.seal(older);
+  }
   const messages = [newest, middle, oldest];
   return { records: () => messages.shift() ?? [] };
 }

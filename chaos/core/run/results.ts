@@ -234,7 +234,10 @@ export function scenariosIn(
 export function failedChapters({ checks, chapters = [] }: Results): readonly string[] {
   const times = checks.flatMap(({ violations }) => violations.flatMap(({ at }) => at ?? []));
   const played = chapters.filter(({ skipped }) => skipped === undefined);
-  const failed = new Set(times.map((at) => played.findLast(({ from, to }) => from <= at && at <= to)));
+  // A fault reports its times in whole ms of another clock, so one may be 1 ms early.
+  const failed = new Set(
+    times.map((at) => played.findLast(({ from, to }) => from - 1 <= at && at <= to)),
+  );
   return played.flatMap((chapter) => (failed.has(chapter) ? chapter.name : []));
 }
 
