@@ -7,7 +7,7 @@ import { UsageError } from '../core/util/usage-error.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { oneLine } from '../report/text.ts';
 import { findRun, readRunOrGate } from '../core/run/run-directory.ts';
-import { hasEndedEarly } from './judge-again.ts';
+import { unjudgedIn } from './judge-again.ts';
 import type { Targets } from './judge-again.ts';
 import { loadKey } from './key.ts';
 import { PackRefusedError } from './open.ts';
@@ -64,7 +64,7 @@ export async function performVerify(
     const isTooLittle = needsWholeGate && !verified.isWholeGate;
     if (isTooLittle) console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');
     // A run that ended early may be a failed run that the packer has cut. A script must not take that for a pass.
-    const hasEarly = verified.runs.some(({ results }) => hasEndedEarly(results));
+    const hasEarly = verified.runs.some(({ results }) => unjudgedIn(results).length > 0);
     return trust === null || isTooLittle || hasEarly ? EXIT_CODES.inconclusive : EXIT_CODES.pass;
   } catch (error) {
     if (!(error instanceof PackRefusedError)) throw error;

@@ -8,7 +8,7 @@ import type { CheckResult } from '../core/checker.ts';
 import { readHistory } from '../core/history/read.ts';
 import type { Properties } from '../core/history/properties.ts';
 import { Name } from '../core/util/files.ts';
-import { isOfTarget } from '../core/run/results.ts';
+import { isOfTarget, scenariosIn } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { judging } from '../workloads/custom/index.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
@@ -101,6 +101,12 @@ export async function judgeAgain(
 /** Such a run is not checked. Only the packer knows why it ended, and whether its history is whole. */
 export function hasEndedEarly({ interrupted, aborts }: Results): boolean {
   return interrupted || aborts.length > 0;
+}
+
+/** The scenarios of a run that no checker has judged: itself if it ended early, else the chapters that it skipped. */
+export function unjudgedIn(results: Results): readonly string[] {
+  if (hasEndedEarly(results)) return [results.scenario];
+  return scenariosIn(results).flatMap(({ name, isSkipped }) => (isSkipped ? name : []));
 }
 
 /** The parts of results.json that can be recomputed from the history. */

@@ -3,7 +3,7 @@ import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { oneLine, table } from '../report/text.ts';
 import type { Target } from '../core/target.ts';
-import { hasEndedEarly } from './judge-again.ts';
+import { unjudgedIn } from './judge-again.ts';
 import { shippedAs } from './shipped.ts';
 import type { Verified } from './verify.ts';
 
@@ -20,7 +20,7 @@ export function renderVerified(
     `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
     `signed by ${signer}${isTrusted ? ', the trusted key' : ''}`,
   ];
-  const early = runs.filter(({ results }) => hasEndedEarly(results));
+  const early = runs.filter(({ results }) => unjudgedIn(results).length > 0);
   const but = early.length === 0 ? '' : `, but ${early.length} of ${runs.length} runs could not be judged`;
   const lines = [
     ...about.map(oneLine),
@@ -53,11 +53,11 @@ export function renderVerified(
   return `${lines.join('\n')}\n`;
 }
 
-/** Names the runs that ended early; empty if there are none. */
+/** Names the runs that ended early, and the chapters that were skipped; empty if there are none. */
 function linesOfEarly(runs: Verified['runs']): readonly string[] {
-  const early = runs.map(({ results }) => results).filter(hasEndedEarly);
+  const early = runs.map(({ results }) => unjudgedIn(results)).filter((names) => names.length > 0);
   if (early.length === 0) return [];
-  const names = oneLine(early.map(({ scenario }) => scenario).join(', '));
+  const names = oneLine(early.flat().join(', '));
   return [
     `NOT JUDGED: ${early.length} of ${runs.length} runs ended early, according to the packer: ${names}`,
     'A failed run whose history was cut would look the same. Repeat these runs yourself.',

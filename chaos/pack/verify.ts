@@ -126,7 +126,7 @@ async function judgeGate(
   if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false };
   const counted = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
   checkOnce(counted.map(({ scenario }) => scenario));
-  const played = counted.flatMap(scenariosIn).flatMap(({ name, isSkipped }) => (isSkipped ? [] : name));
+  const played = counted.flatMap(scenariosIn).map(({ name }) => name);
   const all = targets.builtIn.gate.map(({ scenario }) => scenario.name);
   const lacking = all.filter((name) => !played.includes(name));
   return { runs: judgements, missing: lacking, isWholeGate: lacking.length === 0 };

@@ -235,9 +235,7 @@ export function failedChapters({ checks, chapters = [] }: Results): readonly str
   const times = checks.flatMap(({ violations }) => violations.flatMap(({ at }) => at ?? []));
   const played = chapters.filter(({ skipped }) => skipped === undefined);
   // A fault reports its times in whole ms of another clock, so one may be 1 ms early.
-  const failed = new Set(
-    times.map((at) => played.findLast(({ from, to }) => from - 1 <= at && at <= to)),
-  );
+  const failed = new Set(times.map((at) => played.findLast(({ from, to }) => from - 1 <= at && at <= to)));
   return played.flatMap((chapter) => (failed.has(chapter) ? chapter.name : []));
 }
 

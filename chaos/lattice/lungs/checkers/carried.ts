@@ -2,6 +2,8 @@
  * P4: one lung is enough. While either lung connects two healthy nodes, directly or through others, a write that one of
  * them acknowledges becomes readable on the other within the limit. A write gets the time of a recovery if it must
  * be relayed, or while the cluster recovers. One that is under way when they are disconnected counts for nothing.
+ *
+ * A node that has lost its state must first fetch a store of any size. Until the recovery, only `limits` bounds that.
  */
 import { Calls, FAULT, judged, LAB, sometimes } from '../../../plugin.ts';
 import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
@@ -35,6 +37,8 @@ class Carried implements Checking {
   readonly #facts: Fact[] = [];
   /** by key, then by node: when the key became readable */
   readonly #seen = new Map<string, Map<string, number>>();
+  /** from the loss of a state to the next recovery */
+  readonly #transfers: { readonly nodes: readonly string[]; readonly from: number; to: number }[] = [];
   /** Clients look for writes until the final reads begin, so this is the last line that tells of them. */
   #watchedUntil = 0;
 
@@ -49,6 +53,10 @@ class Carried implements Checking {
     for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#facts.push({ key, node, invokedAt, endedAt });
+    if (FAULT.is(op) && op.value.phase === 'begun' && op.value.destroysState)
+      this.#transfers.push({ nodes: op.value.nodes, from: op.time, to: Infinity });
+    if (LAB.mark.is(op) && op.value === 'recovered')
+      for (const transfer of this.#transfers) transfer.to = Math.min(transfer.to, op.time);
     if (OBSERVED.seen.is(op) || FAULT.is(op) || LAB.limit.is(op))
       this.#watchedUntil = Math.max(this.#watchedUntil, op.time);
     if (OBSERVED.seen.is(op))
@@ -64,6 +72,7 @@ class Carried implements Checking {
     for (const { key, node, invokedAt, endedAt } of this.#facts) {
       const later = periods.filter(({ to }) => to > invokedAt);
       for (const reader of later[0]?.readersOf(node) ?? []) {
+        if (this.#isFetching(reader, endedAt)) continue;
         const seenAt = this.#seen.get(key)?.get(reader) ?? Infinity;
         const parted = later.find((one) => one.from >= seenAt || !one.readersOf(node).includes(reader));
         const until = Math.min(seenAt, parted?.from ?? this.#watchedUntil);
@@ -93,6 +102,10 @@ class Carried implements Checking {
       [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), 'no write crossed a cut'],
     );
     return this.#clock.qualify(covered);
+  }
+
+  #isFetching(node: string, at: number): boolean {
+    return this.#transfers.some(({ nodes, from, to }) => nodes.includes(node) && from <= at && at < to);
   }
 
   #mustCross(period: Period): boolean {

@@ -1,7 +1,7 @@
 import type { SyncMode } from '../../../../node/protocol/events.ts';
 import { faultFacts } from '../../../../test/support/lab/fault-facts.ts';
 import { judge } from '../../../../test/support/lab/judge.ts';
-import { header, starved } from '../../../../test/support/lab/story.ts';
+import { header, starved, Story } from '../../../../test/support/lab/story.ts';
 import type { FaultSpec } from '../../../core/fault-spec.ts';
 import { bridge, isolate } from '../../../core/grudges.ts';
 import { repeatsKeystream } from '../capture.ts';
@@ -118,6 +118,18 @@ describe('carried', () => {
     const arriving = (at: number) => run(cut(), fact(HEALED_AT + 100, { b: at, c: at }));
     expect(judge(carried, arriving(HEALED_AT + 6_000)).verdict).toBe('pass');
     expect(judge(carried, arriving(HEALED_AT + 6_200)).verdict).toBe('fail');
+  });
+
+  it.each([
+    ['wipe', 4_000, 'pass'],
+    ['wipe', 13_000, 'fail'],
+    ['kill', 4_000, 'fail'],
+  ])('after a %s of c and a recovery at 12 s, a write at %i ms that needs 8 s: %s', (kind, at, verdict) => {
+    const story = new Story();
+    story.lines.push(header('containers'), ...fact(at, { b: at + 100, c: at + 8_000 }));
+    story.fault({ kind, nodes: ['c'] }, 1_000, 2_000, ['c']);
+    story.mark('recovered', 12_000);
+    expect(judge(carried, story.inOrder()).verdict).toBe(verdict);
   });
 
   it('takes a write that arrives only after the heal for no evidence', () => {
