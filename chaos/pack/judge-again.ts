@@ -99,7 +99,7 @@ export async function judgeAgain(
 }
 
 /** Such a run is not checked. Only the packer knows why it ended, and whether its history is whole. */
-export function hasEndedEarly({ interrupted, aborts }: Results): boolean {
+function hasEndedEarly({ interrupted, aborts }: Results): boolean {
   return interrupted || aborts.length > 0;
 }
 
