@@ -22,7 +22,7 @@ describe('one lab, step by step', () => {
     await expect(lab.inject({ explode: 'node1' })).rejects.toThrow(/needs exactly one of .*kill/);
     await expect(lab.kill('node9')).rejects.toThrow(/node9/);
     await expect(lab.inject({ kill: 'node1', for: '1s' })).rejects.toThrow(/without times/);
-    await expect(lab.inject({ crash: 'node1' })).rejects.toThrow(/no restart policy/);
+    await expect(lab.inject({ crash: 'node1' })).rejects.toThrow(/capability crash/);
     await expect(lab.node('node1')).toReachStatus({ sync_mode: 'P2P' });
   });
 
