@@ -5,12 +5,12 @@ import { Duration } from '../plugin.ts';
 const everyMs = z.number().min(10).max(86_400_000);
 const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly();
 
-/** The clients' pace. By default five nodes get about 25 writes a second: a third of what two slow cores carry. */
+/** The clients' pace. By default five nodes get about 20 writes a second: a third of what two slow cores carry. */
 const Pace = z.strictObject({
   /** on every node */
-  facts: pace.default({ writeEveryMs: 400, readEveryMs: 40 }),
+  facts: pace.default({ writeEveryMs: 600, readEveryMs: 40 }),
   /** between the starts of two scripts, in the whole cluster */
-  scriptEveryMs: everyMs.default(600),
+  scriptEveryMs: everyMs.default(800),
   /** between two generated operations, in the whole cluster */
   operationEveryMs: everyMs.default(80),
   /** batches of new keys on every node, which make the state large; absent: none */
@@ -26,7 +26,7 @@ export const Settings = z.strictObject({
   setup: z.enum(['default', 'bank']).default('default'),
   clients: Pace.prefault({}),
   /** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
-  'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(100),
+  'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(200),
   /** `small`: the nodes draw their page sizes, queue lengths and long timers from the seed of the run */
   limits: z.enum(['default', 'small']).default('default'),
 });

@@ -13,8 +13,8 @@ import { OBSERVED } from '../observations.ts';
 import { callersOf } from './callers.ts';
 import { DENIED, Pass } from './pass.ts';
 
-/** A pass takes about a minute. */
-const TURN = { everyMs: 500, requests: 10 };
+/** A pass takes about three minutes. */
+const TURN = { everyMs: 1_000, requests: 6 };
 const REST = { everyMs: 100, budgetMs: 30_000 };
 
 export const REQUEST_CHECKERS: readonly Checker[] = [
@@ -29,11 +29,11 @@ export const requestsWorkload: Workload = {
   open: (lab, schedule) => (lab.cluster.backend === 'simulated' ? null : clientsOf(contextOf(lab, schedule))),
 };
 
-function clientsOf({ cluster, members, history, random, time, signal }: Context): Clients {
+function clientsOf({ cluster, members, history, random, recorder, time, signal }: Context): Clients {
   const pass = new Pass(callersOf(cluster), random);
   const loops = new Loops(time);
   const send = async ({ node, client }: Member, count: number): Promise<void> => {
-    if (node.state === 'running' && client.http !== null)
+    if (node.state === 'running' && client.http !== null && !recorder.isPaused)
       await pass.send(client.http, count, (probe) => history.add(OBSERVED.probe.op(probe, node.name)));
   };
   const sendRest = async (): Promise<true | null> => {

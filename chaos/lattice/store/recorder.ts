@@ -60,6 +60,10 @@ export class Recorder {
     return work.finally(() => (this.#pause = null));
   }
 
+  get isPaused(): boolean {
+    return this.#pause !== null;
+  }
+
   /** A label that no other write has. */
   label(): string {
     this.#labels += 1;

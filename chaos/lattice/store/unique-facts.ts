@@ -16,7 +16,7 @@ import { OBSERVED } from '../observations.ts';
 export interface UniqueFactsOptions {
   /** between two writes to one node; a message costs each node 2–4 ms of CPU, which adds up on a small machine */
   readonly writeEveryMs: number;
-  /** between two reads of one key on one node: the measurement error of every visibility time */
+  /** between two reads of one key on one node: the measurement error of short visibility times */
   readonly readEveryMs: number;
 }
 
@@ -39,8 +39,8 @@ interface GrowingFact extends Fact {
 export const BEHIND_MS = [250, 1_000] as const;
 /** A write that is unseen for this long has missed every budget, so its exact time matters less. */
 const OVERDUE_MS = 2_000;
-/** The pause between two reads of an overdue write, as a multiple of `readEveryMs`. */
-const OVERDUE_PAUSES = 3;
+/** The pause between two reads of a write grows with its age, up to a twentieth of the limit of a recovery. */
+const BACKOFF = { shareOfAge: 0.1, maxMs: 300 };
 /** Fewer unseen writes are read one by one: a listing costs a node as much as several reads. */
 const LISTED_MIN = 12;
 
@@ -51,8 +51,8 @@ export class UniqueFacts {
   readonly #loops: Loops;
   /** by node: when a fault last destroyed its state */
   readonly #destroyedAt = new Map<string, number>();
-  /** by reader: its class, and by writer the acknowledgement of the oldest fact that it lacks */
-  readonly #lags = new Map<string, { behindMs: number; readonly since: Map<string, number> }>();
+  /** by reader: its class of `BEHIND_MS` */
+  readonly #behindMs = new Map<string, number>();
   /** by reader and writer: the oldest fact that the reader has not shown, and must */
   readonly #awaited = new Map<string, () => Fact | undefined>();
   #count = 0;
@@ -142,25 +142,30 @@ export class UniqueFacts {
     while (this.#isWatching) {
       const unseen = facts.slice(next).filter(({ seenAt }) => !seenAt.has(node.name));
       const [oldest] = unseen;
-      const isOverdue = oldest !== undefined && history.now() - oldest.ackedAt > OVERDUE_MS;
-      const readable = node.state === 'running' ? await readableOf(client, unseen, isOverdue) : [];
+      const ageMs = oldest === undefined ? 0 : history.now() - oldest.ackedAt;
+      const readable = node.state === 'running' ? await readableOf(client, unseen, ageMs > OVERDUE_MS) : [];
+      const backoffMs = Math.min(ageMs * BACKOFF.shareOfAge, BACKOFF.maxMs);
       for (const { seenAt, key } of readable)
         seenAt.set(node.name, history.add(OBSERVED.seen.op(key, node.name)));
       while (facts[next]?.seenAt.has(node.name) === true) next += 1;
       if (readable.length > 0) continue;
-      this.#noteLag(node.name, writer, facts[next]?.ackedAt ?? Infinity);
+      this.#noteLag(node.name);
       if (node.state === 'running' && this.#mayBeLost(facts[next])) next += 1;
-      else await time.wait(this.#options.readEveryMs * (isOverdue ? OVERDUE_PAUSES : 1));
+      else await time.wait(Math.max(this.#options.readEveryMs, backoffMs));
     }
   }
 
-  #noteLag(reader: string, writer: string, since: number): void {
-    const { history } = this.#modules;
-    const lag = this.#lags.get(reader) ?? { behindMs: -1, since: new Map<string, number>() };
-    const ms = history.now() - Math.min(...lag.since.set(writer, since).values());
+  #noteLag(reader: string): void {
+    const { history, members } = this.#modules;
+    const ms = history.now() - Math.min(...members.map(({ node }) => this.#lacksSince(reader, node.name)));
     const behindMs = BEHIND_MS.findLast((least) => ms > least) ?? 0;
-    if (behindMs !== lag.behindMs) history.add(OBSERVED.behind.op(behindMs, reader));
-    this.#lags.set(reader, { ...lag, behindMs });
+    if (behindMs !== this.#behindMs.get(reader)) history.add(OBSERVED.behind.op(behindMs, reader));
+    this.#behindMs.set(reader, behindMs);
+  }
+
+  /** When the oldest fact was acknowledged that the reader lacks of this writer; Infinity: it has all. */
+  #lacksSince(reader: string, writer: string): number {
+    return this.#awaited.get(`${reader} ${writer}`)?.()?.ackedAt ?? Infinity;
   }
 
   #mayBeLost(fact: GrowingFact | undefined): boolean {
@@ -174,8 +179,7 @@ export class UniqueFacts {
 
   #unseenBy(fact: Fact): readonly string[] {
     const lacks = (name: string): boolean =>
-      !fact.seenAt.has(name) ||
-      (this.#awaited.get(`${name} ${fact.node}`)?.()?.ackedAt ?? Infinity) < fact.ackedAt;
+      !fact.seenAt.has(name) || this.#lacksSince(name, fact.node) < fact.ackedAt;
     return this.#modules.members
       .filter(({ node }) => node.name !== fact.node && node.state === 'running' && lacks(node.name))
       .map(({ node }) => node.name);

@@ -2,7 +2,7 @@
 name: node-kill
 hypothesis: 'kills a node, then one that is cut off: the others continue, and no write is lost'
 # The budget for noticing the kill is 300 ms.
-status-every: 40ms
+status-every: 80ms
 steps:
   - { kill: first, after: 500ms, for: 1500ms }
   # This node has writes that no other node has. The driver writes once more just before the kill.
