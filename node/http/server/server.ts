@@ -278,7 +278,8 @@ function refuseBrokenRequest(error: NodeJS.ErrnoException, socket: Duplex): void
     socket.destroy();
     return;
   }
-  socket.end(rawProblem(problemOfFraming(error.code)), () => socket.destroy());
+  // The rest of the request may arrive before the socket is closed. It must not be applied after its refusal.
+  socket.pause().end(rawProblem(problemOfFraming(error.code)), () => socket.destroy());
 }
 
 function problemOfFraming(code: string | undefined): HttpProblem {

@@ -3,16 +3,18 @@ import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
-import type { TLSSocket } from 'node:tls';
+import { connect as connectTls, type TLSSocket } from 'node:tls';
+import express from 'express';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call } from '../../../test/support/http-client.ts';
 import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../../test/support/throw-away-ca.ts';
-import type { HttpServer } from './server.ts';
+import { HttpServer } from './server.ts';
 import { TlsListener, type TlsOptions } from './tls-listener.ts';
 
 const STATUS = '/api/lattice/p2p/status';
+const PUT = 'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n12';
 
 (hasOpenssl() ? describe : describe.skip)('a node with a certificate', () => {
   let ca: ThrowAwayCa;
@@ -28,6 +30,32 @@ const STATUS = '/api/lattice/p2p/status';
     expect((await call(port, 'GET', STATUS)).status).toBe(200);
     await expect(ask(port, { ca: ca.pem, maxVersion: 'TLSv1.2' })).rejects.toThrow(/protocol version/);
   });
+
+  it.each([0, PUT.length - 1])(
+    'drops a request whose rest arrives after %i bytes and its 408',
+    async (sent) => {
+      const server = new HttpServer({ host: '127.0.0.1', port: 0 });
+      const bodies: string[] = [];
+      const accepted = Promise.withResolvers<IncomingMessage['socket']>();
+      const app = express().use((request, response) => {
+        accepted.resolve(request.socket);
+        text(request).then((body) => bodies.push(body) && response.end(), String);
+      });
+      server.serve(app);
+      await server.secure(optionsOf(ca));
+      const client = connectTls({ port: await server.listen(), host: '127.0.0.1', ca: ca.pem });
+      client.write(PUT + PUT.slice(0, sent));
+      const [socket] = await Promise.all([accepted.promise, once(client, 'data')]);
+      // As Node's timer does, just before the event loop reads what has arrived meanwhile.
+      setTimeout(() => {
+        client.write(PUT.slice(sent));
+        socket.emit('error', Object.assign(new Error(), { code: 'ERR_HTTP_REQUEST_TIMEOUT' }));
+      });
+      await text(client).catch(String);
+      await server.close();
+      expect(bodies).toEqual(['12']);
+    },
+  );
 
   it('takes another certificate for new connections', async () => {
     const { port, server } = await start();
