@@ -20,6 +20,7 @@
  */
 import { StorageFailedError } from '../errors.ts';
 import type { Clock, BatchWriter, RecordBatch, Logger, StoreMeta } from '../ports.ts';
+import { always } from '../protocol/assertions.ts';
 import type { Effect, WriteRequest } from '../protocol/inputs-effects.ts';
 import type { ReachFailpoint } from '../protocol/failpoints.ts';
 import type { Digest, RecordId } from '../protocol/ids.ts';
@@ -133,6 +134,8 @@ export class GroupCommit {
   #timer: { readonly reason: 'linger' | 'lazy'; readonly cancel: () => void } | null = null;
   /** tombstones were collected since the last flush began */
   #hasPurge = false;
+  /** Changes are numbered, as in a write-ahead log. This is the number of the last one. */
+  #sequence = 0;
   #isStopping = false;
   #failure: Error | null = null;
   #durableState: RootAndSize;
@@ -178,6 +181,7 @@ export class GroupCommit {
   persist(effect: Persist, isLazy: boolean): void {
     const group = (this.#open ??= new Group());
     group.add(effect);
+    group.sequence = this.#sequence += 1;
     group.isUrgent ||= !isLazy || this.#isStopping || group.bytes >= this.#options.lazyBytesMax;
     this.#schedule();
   }
@@ -200,7 +204,10 @@ export class GroupCommit {
     const group = this.#open ?? this.#flushing;
     if (group === null) this.#modules.perform(effect);
     else if (this.#failure !== null && effect.type !== 'reply') this.#modules.performDurable(effect);
-    else group.held.push(effect);
+    else {
+      always(group.sequence === this.#sequence, 'an effect waits for every change that came before it');
+      group.held.push(effect);
+    }
   }
 
   /** Answers a write of an earlier step once its own group is durable. Later flushes may stall or fail. */
@@ -466,6 +473,8 @@ export class Group {
   held: HeldEffect[] = [];
   /** the writes with `w=` whose records are in this group; the core answers them in a later step */
   readonly requests = new Set<number>();
+  /** the number of its last change */
+  sequence = 0;
   /** called at the end of the flush */
   waiting: ((isDurable: boolean) => void)[] = [];
 
