@@ -5,7 +5,7 @@
 import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
-import type { NodeId, RecordId } from '../node/protocol/ids.ts';
+import type { Digest, NodeId, RecordId } from '../node/protocol/ids.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
 import { CausalHistory } from './causal-history.ts';
 import type { DiskImage } from './disk.ts';
@@ -61,6 +61,9 @@ export class Checks implements HostWatch {
   /** by host: how far its clock was ever ahead */
   readonly #aheadMs = new Map<number, number>();
   #restores = 0;
+  /** each root that a host ever had, with the checksum of its records, and the reverse */
+  readonly #checksums = new Map<Digest, bigint>();
+  readonly #roots = new Map<bigint, Digest>();
   /** by host: the members it has met, and whether each is stored on its disk */
   readonly #membersOf = new Map<number, Map<NodeId, { isKept: boolean }>>();
 
@@ -120,6 +123,7 @@ export class Checks implements HostWatch {
     }
     // Last, because a record of this flush may have replaced a tombstone.
     for (const record of removed) this.#checkCollected(host, record);
+    this.#checkRoot(host);
   }
 
   /**
@@ -209,7 +213,6 @@ export class Checks implements HostWatch {
 
   /** All hosts are up, connected, and have had time to write to their disks. */
   settled(hosts: readonly Host[]): void {
-    this.checkRoots(hosts);
     const [first] = hosts;
     if (first === undefined || this.violations.length > 0) return;
     for (const host of hosts) this.#checkDisk(host);
@@ -221,23 +224,16 @@ export class Checks implements HostWatch {
     this.#checkFacts(first);
   }
 
-  /**
-   * P8: equal roots ⇔ equal live records, on every pair. The live records are read from the disk, which is independent
-   * of the trie.
-   */
-  checkRoots(hosts: readonly Host[]): void {
-    const [first, ...others] = hosts;
-    if (first === undefined) return;
-    const ids = new Set(first.disk.ids());
-    const root = first.core.state.root();
-    for (const host of others) {
-      if (!first.disk.isIdle || !host.disk.isIdle) continue;
-      const own = new Set(host.disk.ids());
-      const areEqual = own.size === ids.size && [...own].every((id) => ids.has(id));
-      if (areEqual === (host.core.state.root() === root)) continue;
-      const what = areEqual ? 'equal records and unlike roots' : 'equal roots and unlike records';
-      return this.fail('safety', 'P8', `host ${first.number} and host ${host.number} have ${what}`);
-    }
+  /** P8: equal roots ⇔ equal live records, among all hosts and all moments. An idle disk has the live records. */
+  #checkRoot({ isUp, disk, core, number }: Host): void {
+    if (!isUp || !disk.isIdle) return;
+    const [root, { checksum }] = [core.state.root(), disk];
+    if ((this.#checksums.get(root) ?? checksum) !== checksum)
+      this.fail('safety', 'P8', `host ${number} has a root that other records had before`);
+    else if ((this.#roots.get(checksum) ?? root) !== root)
+      this.fail('safety', 'P8', `host ${number} has records that had another root before`);
+    this.#checksums.set(root, checksum);
+    this.#roots.set(checksum, root);
   }
 
   #checkKey(host: Host, key: string): void {

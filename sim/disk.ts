@@ -49,6 +49,7 @@ export class Disk {
   #collected = new Map<number, VerifiedRecord>();
   /** encoded only when somebody reads it */
   #meta: (Omit<Kept, 'metadata'> & { readonly metadata: ReplicaMetadata | null }) | null = null;
+  #checksum = 0n;
   #gathering: Group | null = null;
   #flushing: Group | null = null;
 
@@ -78,6 +79,11 @@ export class Disk {
   /** Like `size`, but counts each record id once. */
   get idCount(): number {
     return this.#ids.size;
+  }
+
+  /** Stands for the set of durable live records, and shares no code with the Merkle trie. */
+  get checksum(): bigint {
+    return this.#checksum;
   }
 
   /** Ids of all durable live records. */
@@ -128,6 +134,7 @@ export class Disk {
     this.#records = new Map(all.filter(([, { bytes }]) => !isCollected(bytes)));
     this.#collected = new Map(all.filter(([, { bytes }]) => isCollected(bytes)));
     this.#ids = new Map([...this.#records].map(([serial, { id }]) => [id, serial]));
+    this.#checksum = [...this.#ids.keys()].reduce((sum, id) => sum ^ numberOf(id), 0n);
     const metadata = meta?.metadata ?? null;
     this.#meta = meta && { ...meta, metadata: metadata && decodeMetadata(metadata) };
   }
@@ -165,6 +172,7 @@ export class Disk {
           continue;
         }
         this.#records.set(serial, own);
+        if (!this.#ids.has(own.id)) this.#checksum ^= numberOf(own.id);
         this.#ids.set(own.id, serial);
         all.push(own);
       }
@@ -182,7 +190,12 @@ export class Disk {
     this.#collected.delete(serial);
     if (record === undefined) return null;
     this.#records.delete(serial);
-    if (this.#ids.get(record.id) === serial) this.#ids.delete(record.id);
+    if (this.#ids.get(record.id) === serial && this.#ids.delete(record.id))
+      this.#checksum ^= numberOf(record.id);
     return record;
   }
+}
+
+function numberOf(id: RecordId): bigint {
+  return BigInt(`0x${id.slice(0, 16)}`);
 }

@@ -34,6 +34,7 @@ describe('a drawn schedule', () => {
       'facts',
       'force',
       'forge',
+      'full',
       'impersonate',
       'kill',
       'one-lung',

@@ -52,7 +52,9 @@ const WRITES_PER_SECOND = [0.5, 1, 1, 2, 4];
 const SETTLE_MS = 4_000;
 const ONE_LUNG_MS = 9_000;
 /** Long enough for a failover and some writes. */
-const IMPOSTOR_MS = 4_000;
+const EPISODE_MS = 4_000;
+/** Each revocation takes seconds, in which all hosts beat. */
+const REVOKING_MAX = 9;
 /** A clock this far off is refused by the others. */
 const FAR_MS = 60_000;
 
@@ -62,13 +64,16 @@ export function draw(seed: number, wishes: DrawOptions = NO_WISHES): Schedule {
   const rng = rngOf(seed * 4 + 3);
   const nodes = wishes.nodes ?? 5 + below(rng, 5);
   const drawn = drawOptions(rng, seed, nodes, wishes);
-  const steps = withImpostor(
-    drawSteps(rng, drawn, wishes.writesPerSecond ?? pick(rng, WRITES_PER_SECOND)),
-    rngOf(seed * 4 + 1),
-    drawn,
-  );
+  const common = drawSteps(rng, drawn, wishes.writesPerSecond ?? pick(rng, WRITES_PER_SECOND));
+  const rare = rngOf(seed * 4 + 1);
+  const steps = withLoad(withEpisodes(common, rare, drawn), rare);
+  const isRevoking = nodes <= REVOKING_MAX && wishes.fullMeshMax === null && chance(rare, 0.15);
   const isSlow = steps.some((step) => step.do === 'clock');
-  const options = { ...drawn, budgetMs: isSlow ? SLOW_BUDGET_MS : drawn.budgetMs };
+  const options = {
+    ...drawn,
+    budgetMs: isSlow ? SLOW_BUDGET_MS : drawn.budgetMs,
+    ...(isRevoking && { revocations: Math.min(nodes - 2, 1 + below(rare, 3)) }),
+  };
   return { version: 1, seed, options, steps };
 }
 
@@ -177,6 +182,7 @@ function numbered(bare: readonly Bare[], rng: Rng): readonly Step[] {
       case 'share':
       case 'cut':
       case 'delay':
+      case 'full':
       case 'stall':
       case 'clock':
       case 'force':
@@ -358,43 +364,53 @@ function drawPaths(rng: Rng, nodes: number): Paths {
   return { from: all, to: all, lungs, oneWay: true };
 }
 
+/** A fault of one host that matters only while another host's writes wait for it. */
+type Episode = (rng: Rng, host: number, nodes: number) => readonly DistributiveOmit<Bare, 'at'>[];
+
+const EPISODES: readonly (readonly [Episode, writes: { count: number; gapMs: number }])[] = [
+  // The host is cut off from P2P, and an impostor answers for it over HTTP.
+  [
+    (rng, host, nodes) => {
+      const to = Array.from({ length: nodes }, (_, i) => i);
+      return [
+        { do: 'cut', forMs: EPISODE_MS, paths: { from: [host], to, lungs: ['p2p'], oneWay: false } },
+        { do: 'impersonate', forMs: EPISODE_MS, host, how: pick(rng, LIES) },
+      ];
+    },
+    { count: 3, gapMs: 300 },
+  ],
+  // Its disk fills up in the middle of a message.
+  [(rng, host) => [{ do: 'full', forMs: EPISODE_MS, host, room: below(rng, 8) }], { count: 8, gapMs: 0 }],
+];
+
 /**
- * In some runs a host is cut off from P2P, and an impostor answers for it over HTTP. Meanwhile another host writes with
- * `w=all`.
+ * Some runs get episodes. Halfway through each, another host writes with `w=all`.
  *
  * @param rng a separate stream, so that the other draws do not change
  */
-function withImpostor(steps: readonly Step[], rng: Rng, { nodes, faultsMs, degree }: ScheduleOptions) {
-  if (degree !== null || !chance(rng, 0.3)) return steps;
-  const at = round(between(rng, CALM_MS, faultsMs - IMPOSTOR_MS));
-  const isQuiet = steps.some(
-    (step) => step.do === 'one-lung' && at < step.at + step.forMs && step.at < at + IMPOSTOR_MS + SETTLE_MS,
+function withEpisodes(steps: readonly Step[], rng: Rng, { nodes, faultsMs, degree }: ScheduleOptions) {
+  const added = EPISODES.flatMap(([episode, writes]): readonly Bare[] => {
+    if (degree !== null || !chance(rng, 0.3)) return [];
+    const at = round(between(rng, CALM_MS, faultsMs - EPISODE_MS));
+    const isQuiet = steps.some(
+      (step) => step.do === 'one-lung' && at < step.at + step.forMs && step.at < at + EPISODE_MS + SETTLE_MS,
+    );
+    if (isQuiet || at < CALM_MS) return [];
+    const host = below(rng, nodes);
+    const faults = episode(rng, host, nodes).map((fault) => ({ ...fault, at }));
+    const writer = (host + 1 + below(rng, nodes - 1)) % nodes;
+    const wait = { need: 'all', timeoutMs: 500 } as const;
+    return [...faults, { do: 'facts', at: at + EPISODE_MS / 2, host: writer, ...writes, bytes: 0, wait }];
+  });
+  const all: readonly Step[] = [...steps, ...added.map((step, i) => ({ ...step, id: steps.length + i }))];
+  return all.toSorted((a, b) => a.at - b.at);
+}
+
+/** Senders batch their records only under load, so some one-lung periods get one. */
+function withLoad(steps: readonly Step[], rng: Rng): readonly Step[] {
+  return steps.map((step) =>
+    step.do === 'one-lung' && chance(rng, 0.6) ? { ...step, perSecond: 50 + below(rng, 200) } : step,
   );
-  if (isQuiet || at < CALM_MS) return steps;
-  const host = below(rng, nodes);
-  const paths: Paths = {
-    from: [host],
-    to: Array.from({ length: nodes }, (_, i) => i),
-    lungs: ['p2p'],
-    oneWay: false,
-  };
-  const wait = { need: 'all', timeoutMs: 500 } as const;
-  const id = steps.length;
-  return [
-    ...steps,
-    { id, at, do: 'cut', forMs: IMPOSTOR_MS, paths },
-    { id: id + 1, at, do: 'impersonate', forMs: IMPOSTOR_MS, host, how: pick(rng, LIES) },
-    {
-      id: id + 2,
-      at: at + IMPOSTOR_MS / 2,
-      do: 'facts',
-      host: (host + 1 + below(rng, nodes - 1)) % nodes,
-      count: 3,
-      gapMs: 300,
-      bytes: 0,
-      wait,
-    },
-  ].toSorted((a, b) => a.at - b.at) as readonly Step[];
 }
 
 // ── draws ──────────────────────────────────────────────────────────────────────────────────────────────────────────

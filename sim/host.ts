@@ -129,6 +129,8 @@ export class Host implements ExchangeMachine, HttpMachine {
   readonly disk: Disk;
   /** its clock offset, not counting drift, in ms; may be changed at any time */
   clockOffsetMs = 0;
+  /** how many more records of other members fit on its disk; may be changed at any time */
+  room = Infinity;
   readonly events: { readonly at: number; readonly event: LatticeEvent }[] = [];
   /** alters this machine's outgoing messages; null: it is honest */
   liar: Liar | null = null;
@@ -200,12 +202,12 @@ export class Host implements ExchangeMachine, HttpMachine {
     return this.#life;
   }
 
-  /** ms since the epoch, by this host's own clock */
   /** The core's local health multiplier. */
   get health(): number {
     return this.#core.healthAt(this.#modules.world.now * this.#rate);
   }
 
+  /** ms since the epoch, by this host's own clock */
   wallMs(): number {
     return EPOCH_MS + Math.floor(this.#modules.world.now * this.#rate) + this.clockOffsetMs;
   }
@@ -362,7 +364,9 @@ export class Host implements ExchangeMachine, HttpMachine {
     const sign = (bytes: Uint8Array): Uint8Array => this.#identity.sign(bytes);
     const { sharedRecords } = this.#modules;
     const shared = sharedRecords === null ? {} : { sharedRecords: sharedRecords.find };
-    return new Core({ self: this.id, sign, rng, ...shared }, core);
+    const hasHeadroom = (): boolean => this.room > 0;
+    const disk = { hasHeadroom, tryReserve: (): boolean => hasHeadroom() && (this.room -= 1) >= 0 };
+    return new Core({ self: this.id, sign, rng, disk, ...shared }, core);
   }
 
   #take(effect: Effect): void {

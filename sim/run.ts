@@ -1,6 +1,7 @@
 /**
  * One run of a schedule: a safety phase with its faults; then only a core of hosts is healed, which must converge while
- * the others stay away; then all are healed and all must converge. The promises are checked all along (checks.ts).
+ * the others stay away; then all are healed and all must converge; then some may be revoked. The promises are checked
+ * all along (checks.ts).
  */
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import { Checks, type Violation } from './checks.ts';
@@ -51,6 +52,8 @@ const LOOK_MS = 10;
 const LOOK_LARGE_MS = 50;
 /** Time after convergence for the slowest disk to sync and for heartbeats to report it, in ms. */
 const SETTLE_MS = 500;
+/** Time for a revocation to spread, and then for a write to show that it has not, in ms. */
+const REVOKED_MS = 3_000;
 const LARGE = 64;
 /** Interval between two progress reports, in virtual ms. */
 const PROGRESS_MS = 10_000;
@@ -144,9 +147,32 @@ class Run {
     const isSettled = (): boolean =>
       haveEqualRoots(this.#hosts) && this.#hosts.every(({ disk }) => disk.isIdle);
     if (this.#world.pollUntil(isSettled, this.#world.now + this.#schedule.options.budgetMs, this.#lookMs))
-      return this.#checks.settled(this.#hosts);
-    if (!this.#world.isHalted)
+      this.#checks.settled(this.#hosts);
+    else if (!this.#world.isHalted)
       this.#checks.fail('liveness', 'P2', 'the roots were equal, and are not any more');
+    for (let i = 1; i <= (this.#schedule.options.revocations ?? 0) && !this.#world.isHalted; i += 1)
+      this.#revoke(this.#hosts.slice(0, -i), this.#hosts.at(-i));
+  }
+
+  /** P6: after the members have revoked a host, no new write passes between them in either direction. */
+  #revoke(members: readonly Host[], revoked: Host | undefined): void {
+    const [world, [member]] = [this.#world, members];
+    if (revoked === undefined || member === undefined) return;
+    const { budgetMs } = this.#schedule.options;
+    const countsIt = ({ core }: Host): boolean => core.members().counted > members.length;
+    const told = (): boolean => {
+      for (const host of members.filter(countsIt)) host.judge({ word: 'revoke', about: [revoked.id] });
+      return !members.some(countsIt);
+    };
+    if (!world.pollUntil(told, world.now + budgetMs, RETRY_MS) && !world.isHalted)
+      return this.#checks.fail('liveness', 'P6', `host ${revoked.number} still counts after its revocation`);
+    world.runTo(world.now + REVOKED_MS);
+    const keyOf = ({ number }: Host): string => `revoked/${revoked.number}/${number}`;
+    for (const host of [member, revoked]) this.#runner.write(host, [keyOf(host)], '1', null);
+    world.runTo(world.now + REVOKED_MS);
+    const has = (reader: Host, writer: Host): boolean => reader.core.state.get(keyOf(writer)) !== null;
+    if (has(revoked, member) || members.some((host) => has(host, revoked)))
+      this.#checks.fail('safety', 'P6', `host ${revoked.number} is revoked, and still replicates`);
   }
 
   /** @returns a function that reconnects these hosts */
@@ -179,8 +205,7 @@ class Run {
     const isConverged = world.pollUntil(isDone, begunAt + budgetMs, this.#lookMs);
     if (world.isHalted) return null;
     if (!isConverged) {
-      checks.checkRoots(hosts);
-      if (!world.isHalted) checks.fail('liveness', 'P2', this.#unconverged(hosts, name, key));
+      checks.fail('liveness', 'P2', this.#unconverged(hosts, name, key));
       return null;
     }
     const after = statsOf(world, this.#hosts, 0, 0, 0);
@@ -194,7 +219,7 @@ class Run {
     if (first === undefined) return;
     const again = (): void => {
       if (first.core.state.get(key) !== null) return;
-      this.#runner.write(first, key, '"fresh"', null);
+      this.#runner.write(first, [key], '"fresh"', null);
       this.#world.after(RETRY_MS, again);
     };
     again();

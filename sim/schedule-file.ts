@@ -55,13 +55,21 @@ const step = z.discriminatedUnion('do', [
     backup: z.int().min(0).nullable(),
   }),
   z.strictObject({ ...base, do: z.literal('backup'), host }),
+  z.strictObject({ ...lasting, do: z.literal('full'), host, room: z.int().min(0) }),
   z.strictObject({ ...lasting, do: z.literal('stall'), host }),
   z.strictObject({ ...lasting, do: z.literal('clock'), host, byMs: z.number().min(-MS_MAX).max(MS_MAX) }),
   z.strictObject({ ...lasting, do: z.literal('force'), host, mode: z.enum(['P2P', 'HTTP']) }),
   z.strictObject({ ...base, do: z.literal('forge'), host, how: z.enum(FORGERIES) }),
   z.strictObject({ ...lasting, do: z.literal('impersonate'), host, how: z.enum(LIES) }),
   z.strictObject({ ...base, do: z.literal('equivocate'), host, to: host }),
-  z.strictObject({ ...lasting, do: z.literal('one-lung'), lung, host, deaf: host.nullable() }),
+  z.strictObject({
+    ...lasting,
+    do: z.literal('one-lung'),
+    lung,
+    host,
+    deaf: host.nullable(),
+    perSecond: z.int().min(1).max(10_000).optional(),
+  }),
 ]);
 
 const schedule = z.strictObject({
@@ -97,6 +105,7 @@ const schedule = z.strictObject({
     }),
     core: hosts.min(2),
     others: z.enum(['cut', 'dead']),
+    revocations: z.int().min(0).max(HOSTS_MAX).optional(),
   }),
   steps: z.array(step).max(STEPS_MAX),
 });

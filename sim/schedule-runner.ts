@@ -11,7 +11,7 @@ import type { Faults } from './faults.ts';
 import { forgedBatch } from './forgery.ts';
 import type { Host } from './host.ts';
 import { impostorOf } from './impostor.ts';
-import type { Forgery, Schedule, Step } from './schedule.ts';
+import type { Forgery, Schedule, Step, Wait } from './schedule.ts';
 import { Wire } from './wire.ts';
 import type { Quality, World } from './world.ts';
 
@@ -24,8 +24,10 @@ export interface ScheduleRunnerModules {
 
 /** Delay between cutting a lung and the test write. It covers the failover (budget 1.5 s) and backed-off polls. */
 const ONE_LUNG_AFTER_MS = 3_500;
-/** The test write must reach every host within this time, plus an allowance for bad links. */
-const ONE_LUNG_BUDGET_MS = 2_000;
+/** A test write must reach every host within this time, plus an allowance for bad links. */
+const ONE_LUNG_BUDGET_MS = { p2p: 100, http: 2_000 };
+/** For how long a host writes steadily. */
+const STEADY_MS = 1_000;
 
 /** Injects a schedule's faults and writes into a world. */
 export class ScheduleRunner {
@@ -64,22 +66,19 @@ export class ScheduleRunner {
     for (const end of this.#ends) end();
   }
 
-  /** Writes a unique fact; `done` is called if it is acknowledged. */
-  write(host: Host, key: string, value: string, wait: Parameters<Host['write']>[2], done?: () => void): void {
+  /** Writes unique facts in one batch; `done` is called if it is acknowledged. */
+  write(host: Host, keys: readonly string[], value: string, wait: Wait | null, done?: () => void): void {
     const { checks } = this.#modules;
     const { restores } = checks;
-    this.#written += 1;
-    host.write(
-      [{ key, value }],
-      (outcome) => {
-        if (!outcome.ok) return;
-        checks.acknowledge(host, outcome, restores, wait ?? null);
-        const [written] = outcome.written;
-        if (written !== undefined) checks.fact(key, value, written.version as RecordId);
-        done?.();
-      },
-      wait ?? null,
-    );
+    this.#written += keys.length;
+    const entries = keys.map((key) => ({ key, value }));
+    const answered = (outcome: WriteOutcome): void => {
+      if (!outcome.ok) return;
+      checks.acknowledge(host, outcome, restores, wait);
+      for (const { key, version } of outcome.written) checks.fact(key, value, version as RecordId);
+      done?.();
+    };
+    host.write(entries, answered, wait);
   }
 
   #perform(step: Step): void {
@@ -101,6 +100,11 @@ export class ScheduleRunner {
       case 'backup':
         this.#backups.set(step.id, this.#host(step.host).backup());
         return;
+      case 'full': {
+        const host = this.#host(step.host);
+        host.room = step.room;
+        return this.#until(step.forMs, () => void (host.room = Infinity));
+      }
       case 'stall':
         return this.#host(step.host).stall(step.forMs);
       case 'clock': {
@@ -138,14 +142,14 @@ export class ScheduleRunner {
 
   #facts({ id, host: number, count, gapMs, bytes, wait }: Step & { readonly do: 'facts' }): void {
     const host = this.#host(number);
-    const one = (i: number): void => {
-      const key = factKey(id, i);
-      if (host.isUp) this.write(host, key, JSON.stringify(`${key} ${'x'.repeat(bytes)}`), wait);
+    const keys = Array.from({ length: count }, (_, i) => factKey(id, i));
+    const write = (batch: readonly string[]): void => {
+      if (host.isUp) this.write(host, batch, JSON.stringify(`${batch[0]} ${'x'.repeat(bytes)}`), wait);
     };
-    for (let i = 0; i < count; i += 1) {
-      if (i * gapMs === 0) one(i);
-      else this.#modules.world.after(i * gapMs, () => one(i));
-    }
+    if (gapMs === 0) return write(keys);
+    keys.forEach((key, i) =>
+      i === 0 ? write([key]) : this.#modules.world.after(i * gapMs, () => write([key])),
+    );
   }
 
   #share(host: Host, key: string, id: number): void {
@@ -223,39 +227,32 @@ export class ScheduleRunner {
     to.receive(() => to.plant([other]));
   }
 
-  #oneLung({ id, forMs, lung, host, deaf }: Step & { readonly do: 'one-lung' }): void {
+  #oneLung({ id, forMs, lung, host, deaf, perSecond = 1 }: Step & { readonly do: 'one-lung' }): void {
     const { world, hosts, faults, checks } = this.#modules;
     const all = hosts.map(({ number }) => number);
     const cut: LungName = lung === 'p2p' ? 'http' : 'p2p';
     this.#until(forMs, faults.cut({ from: all, to: all, lungs: [cut], oneWay: true }));
     if (deaf !== null) this.#until(forMs, faults.deafen(deaf));
-    const budgetMs = ONE_LUNG_BUDGET_MS + patience(this.#schedule.options.quality[lung]);
+    const budgetMs = ONE_LUNG_BUDGET_MS[lung] + patience(this.#schedule.options.quality[lung]);
     if (this.#schedule.options.degree !== null || forMs < ONE_LUNG_AFTER_MS + budgetMs) return;
-    // A deaf host's writes must reach the others, and their writes must reach it.
-    const writers = new Set(deaf === null ? [host] : [host, deaf, (deaf + 1) % hosts.length]);
-    world.after(ONE_LUNG_AFTER_MS, () => {
+    const write = (writer: Host, key: string): void => {
       const isCalm = hosts.every((one) => one.isUp && !one.isStalled && one.core.mode().forced === null);
-      for (const number of writers) {
-        const writer = this.#host(number);
-        if (!isCalm || !writer.core.clock().isSane) continue;
-        const key = `one-lung/${id}/${number}`;
-        let isAcknowledged = false;
-        this.write(writer, key, '"fresh"', null, () => {
-          isAcknowledged = true;
-        });
-        world.after(budgetMs, () => {
-          const without = hosts.filter((one) => one.core.state.get(key) === null);
-          if (!isAcknowledged || without.length === 0) return;
-          const names = without.map((one) => one.number).join(', ');
-          const what = `${budgetMs} ms after a write on host ${number}, host ${names} lacks it`;
-          checks.fail(
-            'liveness',
-            'P4',
-            `over ${lung} alone${deaf === null ? '' : `, ${deaf} deaf`}, ${what}`,
-          );
-        });
-      }
-    });
+      if (!isCalm || !writer.core.clock().isSane) return;
+      const look = (): void => {
+        const without = hosts.filter((one) => one.core.state.get(key) === null).map((one) => one.number);
+        if (without.length === 0) return;
+        const what = `${budgetMs} ms after a write on host ${writer.number}, host ${without.join(', ')} lacks it`;
+        checks.fail('liveness', 'P4', `over ${lung} alone${deaf === null ? '' : `, ${deaf} deaf`}, ${what}`);
+      };
+      this.write(writer, [key], '"fresh"', null, () => world.after(budgetMs, look));
+    };
+    const steadyMs = Math.min(STEADY_MS, forMs - ONE_LUNG_AFTER_MS - budgetMs);
+    // A deaf host's writes must reach the others, and their writes must reach it.
+    for (const number of new Set(deaf === null ? [host] : [host, deaf, (deaf + 1) % hosts.length]))
+      for (let at = 0; at < steadyMs; at += 1_000 / (number === host ? perSecond : 1))
+        world.after(ONE_LUNG_AFTER_MS + at, () =>
+          write(this.#host(number), `one-lung/${id}/${number}/${at}`),
+        );
   }
 
   #until(forMs: number, end: () => void): void {

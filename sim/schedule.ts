@@ -40,6 +40,8 @@ export interface ScheduleOptions {
   readonly core: readonly number[];
   /** how the others stay away */
   readonly others: 'cut' | 'dead';
+  /** how many of the last hosts are revoked in the end, one after the other; default none */
+  readonly revocations?: number;
 }
 
 export interface Overrides {
@@ -62,7 +64,7 @@ export interface Wait {
 
 /** A step keeps its `id` when other steps are removed. */
 export type Step = { readonly id: number; readonly at: number } &
-  /** `count` unique facts, one every `gapMs` */
+  /** `count` unique facts, one every `gapMs`; with 0, in one batch */
   (
     | {
         readonly do: 'facts';
@@ -87,6 +89,8 @@ export type Step = { readonly id: number; readonly at: number } &
         readonly backup: number | null;
       }
     | { readonly do: 'backup'; readonly host: number }
+    /** the disk has room for only so many more records of other members */
+    | { readonly do: 'full'; readonly forMs: number; readonly host: number; readonly room: number }
     | { readonly do: 'stall'; readonly forMs: number; readonly host: number }
     | { readonly do: 'clock'; readonly forMs: number; readonly host: number; readonly byMs: number }
     | { readonly do: 'force'; readonly forMs: number; readonly host: number; readonly mode: 'P2P' | 'HTTP' }
@@ -106,6 +110,8 @@ export type Step = { readonly id: number; readonly at: number } &
         readonly lung: LungName;
         readonly host: number;
         readonly deaf: number | null;
+        /** the host writes at this rate for a second, and each write has the lung's budget; default: one write */
+        readonly perSecond?: number;
       }
   );
 
@@ -133,6 +139,7 @@ export function endOf(step: Step): number {
     case 'cut':
     case 'delay':
     case 'kill':
+    case 'full':
     case 'stall':
     case 'clock':
     case 'force':

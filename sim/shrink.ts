@@ -116,6 +116,7 @@ function stepWithout(step: Step, gone: number): readonly Step[] {
     case 'delete':
     case 'kill':
     case 'backup':
+    case 'full':
     case 'stall':
     case 'clock':
     case 'force':
@@ -158,6 +159,7 @@ function shorterStep(step: Step): Step | null {
     case 'cut':
     case 'delay':
     case 'kill':
+    case 'full':
     case 'stall':
     case 'clock':
     case 'force':

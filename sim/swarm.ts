@@ -14,6 +14,8 @@ export interface SwarmOptions {
   readonly wishes: DrawOptions;
   /** no new seeds once so many have failed */
   readonly failuresMax: number;
+  /** no new seeds after it */
+  readonly signal?: AbortSignal;
 }
 
 /** The result of one seed, kept small because a thousand arrive per minute. */
@@ -61,7 +63,7 @@ export async function swarm(
     onResult(result, results.length);
   };
   const nextErrand = (): SeedRange | null => {
-    if (next >= end || failed.length >= options.failuresMax) return null;
+    if (next >= end || failed.length >= options.failuresMax || options.signal?.aborted === true) return null;
     const seedRange = { from: next, count: Math.min(CHUNK, end - next), wishes: options.wishes };
     next += seedRange.count;
     return seedRange;
