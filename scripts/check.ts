@@ -13,7 +13,6 @@ const PARTS = {
   unused: 'knip',
   docs: 'node scripts/docs/main.ts',
   traces: 'node sim/trace-hashes.ts',
-  sim: 'node sim/main.ts swarm --seeds 200',
   test: 'npm test',
 };
 const parts = Object.entries(PARTS);

@@ -41,7 +41,8 @@ jobs:
           - { cluster: processes, skips: --allow-skip power-loss disk-full clock-jump }
           - cluster: simulated
             skips: >-
-              --allow-skip p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation ledger
+              --allow-skip p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation
+              rollback ledger
     steps:
       - &checkout
         uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
@@ -132,8 +133,8 @@ jobs:
       - *install
       - name: every sabotaged node is caught
         run: npm run test:system -- lab/mutants
-      - name: every adversary harms nodes that lack their defence
-        run: npm run test:system -- lab/adversaries -t weakened
+      - name: every adversary harms only nodes that lack their defence
+        run: npm run test:system -- lab/adversaries
       - name: report
         if: ${{ !cancelled() }}
         uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

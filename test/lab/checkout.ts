@@ -3,7 +3,7 @@
  * the unchanged code, so no checker shares the bug.
  */
 import { execFile } from 'node:child_process';
-import { cpSync, existsSync, globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { withoutAssertions } from '../mutants/bugs.ts';
@@ -26,10 +26,6 @@ export interface Changes {
   readonly compose?: (text: string) => string;
   /** changes the copy's files in any way */
   readonly rewrite?: (checkout: string) => void;
-  /** a file for `git apply` */
-  readonly patch?: string | undefined;
-  /** another checkout, which is copied instead of this one */
-  readonly from?: string | undefined;
 }
 
 const COMPOSE_FILE = 'docker-compose.yml';
@@ -57,18 +53,10 @@ export async function withCheckout<T>(
   }
 }
 
-export async function copyTo(
-  cwd: string,
-  { edits = [], compose, rewrite, patch, from = CHECKOUT }: Changes,
-): Promise<void> {
+export async function copyTo(cwd: string, { edits = [], compose, rewrite }: Changes): Promise<void> {
   const filter = (file: string): boolean => !file.endsWith('.test.ts');
-  // An older checkout has no ledger.
   for (const name of COPIED)
-    cpSync(
-      path.join(name === 'ledger' && !existsSync(path.join(from, name)) ? CHECKOUT : from, name),
-      path.join(cwd, name),
-      { recursive: true, filter },
-    );
+    cpSync(path.join(CHECKOUT, name), path.join(cwd, name), { recursive: true, filter });
   if (compose !== undefined) change(path.join(cwd, COMPOSE_FILE), compose);
   const modules = globSync('{node,ledger}/**/*.ts', { cwd }).map((file) => path.join(cwd, file));
   for (const edit of edits.length > 0 ? [...edits, withoutAssertions] : []) {
@@ -77,12 +65,6 @@ export async function copyTo(
     change(module, (text) => edited(edit, text));
   }
   rewrite?.(cwd);
-  if (patch === undefined) return;
-  const only = ['--exclude=*.test.ts', ...COPIED.map((name) => `--include=${name}*`)];
-  // Inside a repository, git would skip every path of the patch.
-  const env = { ...process.env, GIT_CEILING_DIRECTORIES: path.dirname(cwd) };
-  const { stdout } = await execute('git', ['apply', '--numstat', '--apply', ...only, patch], { cwd, env });
-  if (stdout === '') throw new RangeError(`${patch} changes nothing that a node is built from`);
 }
 
 function change(file: string, how: (text: string) => string): void {

@@ -3,12 +3,10 @@
  * same scenarios must pass on the sound node, because otherwise a lab that fails everything would score best.
  *
  *     npm run test:system -- lab/mutants [-t TEXT]
- *     PATCH=FILE npm run test:system -- lab/mutants    # or CHECKOUT=DIRECTORY: only this bug, against the gate
  *
  * `CLUSTER` names the backend (default: processes), `SEED` repeats a run, and `SCENARIO` selects one of the gate.
  */
 import { randomInt } from 'node:crypto';
-import path from 'node:path';
 import { failedIn } from '../../chaos/plugin.ts';
 import type { Backend, Scenario } from '../../chaos/plugin.ts';
 import { GATE } from '../../chaos/lattice/scenarios/index.ts';
@@ -17,48 +15,27 @@ import { withCheckout } from './checkout.ts';
 import { MUTANTS } from './mutants.ts';
 import { playOnce } from './play-once.ts';
 
-const { PATCH, CHECKOUT, SCENARIO, CLUSTER = 'processes', SEED = randomInt(2 ** 32) } = process.env;
-const GATE_MS = 3_600_000;
+const { SCENARIO, CLUSTER = 'processes', SEED = randomInt(2 ** 32) } = process.env;
 const scenarios = GATE.map(({ scenario }) => scenario).filter(({ name }) => name === (SCENARIO ?? name));
 const backendOf = ({ backend }: { readonly backend?: Backend }): Backend => backend ?? (CLUSTER as Backend);
 
-if (PATCH === undefined && CHECKOUT === undefined) {
-  describe.each(['processes', 'containers'] as const)('control: the sound node on %s', (backend) => {
-    for (const scenario of scenarios)
-      if (MUTANTS.some((mutant) => mutant.scenario === scenario.name && backendOf(mutant) === backend))
-        it(`passes ${scenario.name}`, async () => {
-          expect(await play(scenario, backend, {})).toMatchObject({ verdict: 'pass', reasons: [] });
-        });
-  });
-
-  describe('planted bug:', () => {
-    for (const scenario of scenarios)
-      for (const mutant of MUTANTS.filter((one) => one.scenario === scenario.name))
-        it(`${mutant.name}: fails ${mutant.caughtBy} in ${scenario.name}`, async () => {
-          const backend = backendOf(mutant);
-          const run = await withCheckout(mutant, backend, (build) => play(scenario, backend, build));
-          expect(run).toEqual({ ...run, failed: expect.arrayContaining([mutant.caughtBy]) });
-        });
-  });
-} else {
-  it(
-    `a checker of the gate catches ${PATCH ?? CHECKOUT}`,
-    async () => {
-      const changes = { patch: PATCH && path.resolve(PATCH), from: CHECKOUT && path.resolve(CHECKOUT) };
-      const isCaught = await withCheckout(changes, backendOf({}), async (build) => {
-        for (const scenario of scenarios) {
-          const { verdict, failed, directory } = await play(scenario, backendOf({}), build);
-          process.stderr.write(`${scenario.name}: ${verdict} [${failed.join(', ')}] ${directory}\n`);
-          // After a timeout the gate is red, but no checker has seen the bug.
-          if (failed.some((checker) => checker !== 'limits')) return true;
-        }
-        return false;
+describe.each(['processes', 'containers'] as const)('control: the sound node on %s', (backend) => {
+  for (const scenario of scenarios)
+    if (MUTANTS.some((mutant) => mutant.scenario === scenario.name && backendOf(mutant) === backend))
+      it(`passes ${scenario.name}`, async () => {
+        expect(await play(scenario, backend, {})).toMatchObject({ verdict: 'pass', reasons: [] });
       });
-      expect(isCaught).toBe(true);
-    },
-    GATE_MS,
-  );
-}
+});
+
+describe('planted bug:', () => {
+  for (const scenario of scenarios)
+    for (const mutant of MUTANTS.filter((one) => one.scenario === scenario.name))
+      it(`${mutant.name}: fails ${mutant.caughtBy} in ${scenario.name}`, async () => {
+        const backend = backendOf(mutant);
+        const run = await withCheckout(mutant, backend, (build) => play(scenario, backend, build));
+        expect(run).toEqual({ ...run, failed: expect.arrayContaining([mutant.caughtBy]) });
+      });
+});
 
 async function play(scenario: Scenario, backend: Backend, build: Build) {
   const { results, directory } = await playOnce({

@@ -1,5 +1,3 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
 import { newDirectory } from '../support/directory.ts';
 import { PROMISES } from '../../chaos/lattice/promises.ts';
 import { GATE } from '../../chaos/lattice/scenarios/index.ts';
@@ -33,26 +31,6 @@ describe('the mutants', () => {
       await expect(copyTo(newDirectory(), mutant)).resolves.toBeUndefined();
     },
   );
-});
-
-describe('a patch', () => {
-  const adding = (file: string): string => {
-    const patch = path.join(newDirectory(), 'bug.patch');
-    writeFileSync(patch, `--- /dev/null\n+++ b/${file}\n@@ -0,0 +1 @@\n+bug\n`);
-    return patch;
-  };
-
-  it('changes the copy', async () => {
-    const copy = newDirectory();
-    await copyTo(copy, { patch: adding('node/bug.ts') });
-    expect(readFileSync(path.join(copy, 'node/bug.ts'), 'utf8')).toBe('bug\n');
-  });
-
-  it('is refused if the node stays the same', async () => {
-    await expect(copyTo(newDirectory(), { patch: adding('docs/bug.txt') })).rejects.toThrow(
-      'changes nothing',
-    );
-  });
 });
 
 describe('an edit at a mutation point', () => {

@@ -2,8 +2,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Arena, HONEST } from '../lab/adversaries/arena.ts';
-import { fight } from '../lab/adversaries/fight.ts';
-import { ADVERSARIES } from '../lab/adversaries/table.ts';
 import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
@@ -15,14 +13,6 @@ import { HttpMember } from '../support/http-member.ts';
 const built = process.env['BUILT_NODE'];
 const build = built === undefined ? {} : { main: built };
 const author = testIdentity(98);
-
-it.each(ADVERSARIES)(
-  '$name does no harm: $tries',
-  async (adversary) => {
-    await expect(fight(adversary, 'processes', build)).resolves.toBeUndefined();
-  },
-  300_000,
-);
 
 it('stamps that are ahead take nobody further than a minute, and win against no later write', async () => {
   await withLiar(async (arena, send) => {
