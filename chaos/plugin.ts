@@ -81,7 +81,7 @@ export type { Container, Inspection } from './backends/docker/engine.ts';
 export { describeEnvironment } from './backends/docker/environment.ts';
 export { FAULTS_IMAGE, ensureFaultsImage, ensureImage, inspectImage } from './backends/docker/image.ts';
 export type { NetworkHooks } from './backends/docker/network/network.ts';
-export { ContainerNode, type NodeModules, type NodeOptions } from './backends/docker/node.ts';
+export { ContainerNode, KILLED, type NodeModules, type NodeOptions } from './backends/docker/node.ts';
 export { Shell, attach } from './backends/docker/shell.ts';
 
 // Parts for any cluster of real nodes: proofs of cuts, stored state, and clean-up after a killed lab.

@@ -42,8 +42,15 @@ export interface GateEntry {
   readonly breaks?: readonly string[];
   /** Entries that name the same cluster are played on it as chapters of one history. Default: a cluster of its own */
   readonly cluster?: string;
+  /** only this backend's gate has it; default: all */
+  readonly backend?: LabBackend;
   /** every change must pass it */
   readonly quick?: boolean;
+}
+
+/** The entries of a target's gate on this backend. */
+export function gateOn({ gate }: Pick<Target, 'gate'>, backend: string): readonly GateEntry[] {
+  return gate.filter((entry) => (entry.backend ?? backend) === backend);
 }
 
 export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, Required<Pick<ClusterOptions, Reports>> {

@@ -7,9 +7,10 @@ import type { Lab, Schedule } from '../plugin.ts';
 import { sampleCpu } from './cpu-sampler.ts';
 import { UnstarvedClock } from './unstarved-clock.ts';
 import { Reachability } from './reachability.ts';
-import type { Member } from './member.ts';
+import type { Member, OtherCaller } from './member.ts';
 import { OBSERVED } from './observations.ts';
 import { Observer } from './observer.ts';
+import { callersOf } from './requests/callers.ts';
 import { Settings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
 import { Recorder } from './store/recorder.ts';
@@ -17,6 +18,8 @@ import { Recorder } from './store/recorder.ts';
 export interface Context extends Lab {
   readonly cluster: OpenedCluster;
   readonly members: readonly Member[];
+  /** one for each node and each other token; none on simulated nodes */
+  readonly otherCallers: readonly OtherCaller[];
   readonly recorder: Recorder;
   readonly observer: Observer;
   readonly reachability: Reachability;
@@ -46,12 +49,15 @@ function open(lab: Lab, { settings, seed }: Schedule): Context {
   const { stoppedMs, absenceMs } = smallLimitsOf(seed);
   if (limits === 'small') lab.history.add(OBSERVED.limits.op({ stoppedMs, absenceMs }));
   const cluster = lab.cluster as OpenedCluster;
-  const members = cluster.nodes.map((node) => ({
-    node,
-    client:
-      cluster.clientOf?.(node) ??
-      new LatticeClient(() => node.url, cluster.apiToken, { timeoutMs: REQUEST_TIMEOUT_MS }),
-  }));
+  const clientOf = (node: Member['node'], token: string | null): Member['client'] =>
+    cluster.clientOf?.(node) ?? new LatticeClient(() => node.url, token, { timeoutMs: REQUEST_TIMEOUT_MS });
+  const members = cluster.nodes.map((node) => ({ node, client: clientOf(node, cluster.apiToken) }));
+  // The public client sends no headers of its own.
+  const otherCallers = callersOf(cluster)
+    .filter(({ token, headers }) => token !== cluster.apiToken && headers === undefined)
+    .flatMap((caller) =>
+      cluster.nodes.map((node) => ({ node, caller, client: clientOf(node, caller.token) })),
+    );
   const observer = new Observer(members, lab.history, { everyMs: statusEveryMs, time: lab.time });
   observer.start();
   const reachability = new Reachability(
@@ -61,7 +67,7 @@ function open(lab: Lab, { settings, seed }: Schedule): Context {
   lab.history.listen((op) => reachability.add(op));
   const clock = new UnstarvedClock();
   lab.history.listen((op) => clock.add(op));
-  const modules = { ...lab, cluster, members, recorder: new Recorder(lab.history) };
+  const modules = { ...lab, cluster, members, otherCallers, recorder: new Recorder(lab.history) };
   return {
     ...modules,
     reachability,
@@ -73,9 +79,10 @@ function open(lab: Lab, { settings, seed }: Schedule): Context {
   };
 }
 
-export async function closeContext({ facts, observer, members, stopSampling }: Context): Promise<void> {
+export async function closeContext(context: Context): Promise<void> {
+  const { facts, observer, members, otherCallers, stopSampling } = context;
   await facts.stop();
   await observer.stop();
   await stopSampling();
-  for (const { client } of members) client.close();
+  for (const { client } of [...members, ...otherCallers]) client.close();
 }

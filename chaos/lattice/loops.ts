@@ -1,10 +1,11 @@
 /** The loops in which clients keep sending requests, and what those clients work with. */
 import type { History, Time } from '../plugin.ts';
-import type { Member } from './member.ts';
+import type { Member, OtherCaller } from './member.ts';
 import type { Recorder } from './store/recorder.ts';
 
 export interface ClientModules {
   readonly members: readonly Member[];
+  readonly otherCallers: readonly OtherCaller[];
   readonly history: History;
   readonly recorder: Recorder;
   readonly time: Time;

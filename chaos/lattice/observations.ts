@@ -82,6 +82,17 @@ export const OBSERVED = {
   /** the operator forces a lung, or returns to automatic (null) */
   force: observation('force', lung.nullable()),
   probe: observation('probe', Probe),
+  /** how many seeds of the simulator were played, and those that failed; `promise` null: something has thrown */
+  swarm: eventType(
+    'lattice',
+    'swarm',
+    z.strictObject({
+      seeds: count,
+      failed: z
+        .array(z.strictObject({ seed: count, promise: ShortText.nullable(), text: LongText }))
+        .max(100),
+    }),
+  ),
   traffic: observation('traffic', Traffic),
   /** one page of a node's final state; `final` follows the last page */
   entries: observation('entries', listOf(FinalEntry)),

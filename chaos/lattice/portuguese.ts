@@ -16,8 +16,8 @@ export const TRANSLATIONS: Translations = {
   'no scenario kills all nodes at the moment when a writer loses its disk':
     'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
   'only one member lies': 'só um membro mente',
-  'no upgrade, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge':
-    'sem atualização, memória cheia, `aethel restore`, início com o disco cheio, ' +
+  'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge':
+    'sem atualização, memória cheia, restauração em um nó vazio, início com o disco cheio, ' +
     'nem cópia anterior a um expurgo de tombstones',
   'client certificates, and the refusal of clients without TLS, are not checked':
     'certificados de cliente e a recusa de clientes sem TLS não são verificados',
@@ -52,8 +52,16 @@ export const TRANSLATIONS: Translations = {
   'exactly the callers with the right may read': 'só quem tem o direito pode ler',
   'a revoked member neither gets nor spreads new records':
     'um membro revogado não recebe nem espalha registros novos',
-  'the operator revokes a member: it gets no new record, and none of its own is accepted':
-    'o operador revoga um membro: ele não recebe registros novos, e nenhum dos seus é aceito',
+  'the operator revokes a member and a token: neither gets or spreads a new record':
+    'o operador revoga um membro e um token: nenhum deles recebe nem espalha registros novos',
+  'makes a backup and rolls the cluster back to it: every key is as it was':
+    'faz um backup e reverte o cluster para ele: cada chave volta a ser como era',
+  'a rollback brings back the values and expiry times of the backup':
+    'uma reversão traz de volta os valores e os prazos de validade do backup',
+  'draws 80 clusters, each with a minute of random faults: all keep their promises':
+    'sorteia 80 clusters, cada um com um minuto de falhas aleatórias: todos cumprem as promessas',
+  'simulated clusters keep their promises under random faults':
+    'clusters simulados cumprem as promessas sob falhas aleatórias',
   'member revoked': 'membro revogado',
   'non-members are rejected': 'quem não é membro é recusado',
   'sync_mode names the lung that carries data': 'sync_mode indica o pulmão que transporta os dados',

@@ -1,7 +1,7 @@
 /** The promises of DESIGN section 1. Checkers name those that they test, and the gate's table has a column for each. */
 
 const NOT_OF_P9 =
-  'no upgrade, full memory, `aethel restore`, start on a full disk, or copy older than a tombstone purge';
+  'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge';
 
 export const PROMISES = {
   P1: {

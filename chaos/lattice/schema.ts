@@ -6,6 +6,7 @@ import { ledgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
 import { requestsWorkload } from './requests/workload.ts';
 import { storeWorkload } from './store/workload.ts';
+import { swarmWorkload } from './swarm.ts';
 import { Settings } from './settings.ts';
 
 const NODES = 5;
@@ -23,5 +24,5 @@ export const LATTICE_SCHEMA: TargetSchema = {
 
 /** @param ledger another program than this checkout's ledger */
 export function workloadsOf(ledger?: string): readonly Workload[] {
-  return [storeWorkload, requestsWorkload, lungsWorkload, ledgerWorkload(ledger)];
+  return [storeWorkload, requestsWorkload, lungsWorkload, ledgerWorkload(ledger), swarmWorkload];
 }

@@ -103,7 +103,7 @@ export function untilSeen(context: Context, fresh: readonly Fact[]): Promise<num
 
 /** Under steady writes the roots are never equal for long, so the clients wait meanwhile. */
 export async function compareRoots(context: Context): Promise<void> {
-  const root = await context.recorder.pausedFor(untilEqual(context, EQUAL_LIMIT_MS));
+  const root = await context.recorder.pausedFor(untilEqual(context));
   context.history.add(OBSERVED.rootsMet.op(root));
 }
 
@@ -115,7 +115,7 @@ export async function readFinals(context: Context): Promise<void> {
     context,
     members.flatMap(({ node }) => facts.factsOf(node.name).slice(-1)),
   );
-  await untilEqual(context, EQUAL_LIMIT_MS);
+  await untilEqual(context);
   await untilExpired(context);
   await untilConverged(context, EQUAL_LIMIT_MS);
   const patience = { everyMs: 250, budgetMs: EQUAL_LIMIT_MS };
@@ -131,7 +131,7 @@ async function untilConverged(context: Context, limitMs: number): Promise<void> 
 }
 
 /** Only statuses read from now on count, so that equal roots contain the last writes. @returns the root */
-async function untilEqual(context: Context, limitMs: number): Promise<string> {
+export async function untilEqual(context: Context, limitMs = EQUAL_LIMIT_MS): Promise<string> {
   const from = context.history.now();
   await until(context, 'equal roots', limitMs, () => {
     const latest = context.members.map(({ node }) => context.observer.latest(node.name));

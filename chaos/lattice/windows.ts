@@ -1,5 +1,5 @@
 /** The faults of a history as time windows, and what each kind excuses. All checkers use these same rules. */
-import { coversPort, Effect, FAULT, isCut } from '../plugin.ts';
+import { coversPort, Effect, FAULT, isCut, LAB } from '../plugin.ts';
 import type { FaultFacts, Op, OpOf } from '../plugin.ts';
 
 export interface FaultWindow extends Omit<FaultFacts, 'label'> {
@@ -13,6 +13,8 @@ export interface FaultWindow extends Omit<FaultFacts, 'label'> {
   readonly liftedAt: number;
   /** seen to be gone; Infinity: never */
   readonly goneAt: number;
+  /** the first recovery since it began; Infinity: none */
+  readonly recoveredAt: number;
   /** false: there is no proof that it was in force */
   readonly isProven: boolean;
 }
@@ -25,6 +27,9 @@ export class FaultWindows {
   }
 
   add(op: Op): void {
+    if (LAB.mark.is(op) && op.value === 'recovered')
+      for (const window of this.all.filter(({ recoveredAt }) => recoveredAt === Infinity))
+        this.#windows.set(window.id, { ...window, recoveredAt: op.time });
     if (!FAULT.is(op)) return;
     const [{ id, phase, spec, nodes, effect, destroysState }, at] = [op.value, op.time];
     const known = this.#windows.get(id) ?? {
@@ -38,6 +43,7 @@ export class FaultWindows {
       liftingAt: Infinity,
       liftedAt: Infinity,
       goneAt: Infinity,
+      recoveredAt: Infinity,
       isProven: true,
     };
     this.#windows.set(id, { ...known, ...timesOf(phase, at, known) });
@@ -98,14 +104,20 @@ export function excuses(
     ...(operations === 'reads' ? [] : ['no-writes' as const]),
   ];
   const own = windows.filter(({ effect, nodes }) => effects.includes(effect) && nodes.includes(node));
-  return operations === 'reads' ? own : own.map((window) => untilAdmitted(window, windows));
+  // A wiped node has a new identity. It takes no writes before its admission arrives, which a cut may hold back.
+  return own.map((window) =>
+    operations === 'writes' && window.spec.kind === 'wipe'
+      ? { ...window, goneAt: Math.max(window.goneAt, window.recoveredAt) }
+      : window,
+  );
 }
 
-/** A wiped node has a new identity. It takes no writes before its admission arrives, which a cut may hold back. */
-function untilAdmitted(window: FaultWindow, all: readonly FaultWindow[]): FaultWindow {
-  if (window.spec.kind !== 'wipe') return window;
-  const cuts = all.filter(({ spec, begunAt }) => spec.grudges !== undefined && begunAt <= window.goneAt);
-  return { ...window, goneAt: Math.max(window.goneAt, ...cuts.map(({ goneAt }) => goneAt)) };
+/** Whether the node has lost its state, and the cluster has not recovered since. */
+export function isFetching(windows: readonly FaultWindow[], node: string, at: number): boolean {
+  return windows.some(
+    ({ destroysState, nodes, begunAt, recoveredAt }) =>
+      destroysState && nodes.includes(node) && begunAt <= at && at < recoveredAt,
+  );
 }
 
 /** Whether one node can reach the other over this lung at this time; null: unknown. */

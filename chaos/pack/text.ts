@@ -37,10 +37,7 @@ export function renderVerified(
     ),
     ...(missing.length === 0
       ? []
-      : [
-          `PARTIAL: ${missing.length} of the gate's ${builtIn.gate.length} scenarios are missing: ` +
-            missing.join(', '),
-        ]),
+      : [`PARTIAL: ${missing.length} of the gate's scenarios are missing: ${missing.join(', ')}`]),
     ...linesOfEarly(runs),
     `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before${but}`,
     ...(isTrusted

@@ -12,6 +12,7 @@ import type { Verdict } from '../core/verdict.ts';
 import type { GateResults, Known, Results } from '../core/run/results.ts';
 import { FILES, readGate } from '../core/run/run-directory.ts';
 import { comparedWith, verdictOfGate } from '../core/run/verdict.ts';
+import { gateOn } from '../core/target.ts';
 import { judgeAgain } from './judge-again.ts';
 import type { Judgement, Targets } from './judge-again.ts';
 import { shippedAs } from './shipped.ts';
@@ -127,7 +128,7 @@ async function judgeGate(
   const counted = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
   checkOnce(counted.map(({ scenario }) => scenario));
   const played = counted.flatMap(scenariosIn).map(({ name }) => name);
-  const all = targets.builtIn.gate.map(({ scenario }) => scenario.name);
+  const all = gateOn(targets.builtIn, gate.backend).map(({ scenario }) => scenario.name);
   const lacking = all.filter((name) => !played.includes(name));
   return { runs: judgements, missing: lacking, isWholeGate: lacking.length === 0 };
 }

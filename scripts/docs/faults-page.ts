@@ -70,7 +70,10 @@ function fieldOf([name, field]: readonly [string, z.core.$ZodType]): string {
 
 function scenarioRows(): readonly string[][] {
   const gate = new Map(
-    GATE.map(({ scenario, quick }) => [scenario.name, quick ? 'yes, also `--quick`' : 'yes']),
+    GATE.map(({ scenario, quick, backend }) => [
+      scenario.name,
+      quick ? 'yes, also `--quick`' : backend ? `if ${backend}` : 'yes',
+    ]),
   );
   return Array.from(SCENARIOS, ([name, { says }]) => [code(name), gate.get(name) ?? 'no', says]);
 }

@@ -54,7 +54,7 @@ export interface NodeOptions {
 /** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
 const COMMANDS_MAX = 16;
 /** The exit code of a process that SIGKILL ended. */
-const KILLED = 137;
+export const KILLED = 137;
 /** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
 const RESTART = { everyMs: 50, budgetMs: 30_000 };
 

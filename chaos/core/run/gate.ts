@@ -6,6 +6,7 @@
 import path from 'node:path';
 import { inChapters } from '../scenario/chapters.ts';
 import type { Scenario } from '../scenario/scenario.ts';
+import { gateOn } from '../target.ts';
 import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
 import { checkersOf } from './judgement.ts';
@@ -64,7 +65,7 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
     return { ...ended, ...counted, breaks, isRepeated: false };
   };
   const entries = runsOf(options);
-  const done = new Set<string>();
+  const done = new Set<GateEntry>();
   let isCutOff = false;
   for (const [i, entry] of entries.entries()) {
     if (signal.aborted) break;
@@ -79,13 +80,18 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
       }
       attempts.push(last);
       const scenarios = scenariosIn(last.results);
-      for (const one of [name, ...scenarios.map((chapter) => chapter.name)]) done.add(one);
+      for (const one of target.gate)
+        if (
+          one === entry ||
+          (one.cluster !== undefined && scenarios.some((it) => it.name === one.scenario.name))
+        )
+          done.add(one);
       if ((isCutOff = hasLostEngine(last.results))) break;
       // Nobody reads the output of a green CI job.
       const maySkip = (one: string): boolean => (process.env['CI'] ?? '') === '' || allowSkip.includes(one);
       const skipped = scenarios.flatMap((one) => (one.isSkipped ? one.name : []));
-      const isAllowed = skipped.every(maySkip) || maySkip(name);
-      allowedSkips.push(...skipped.filter((one) => maySkip(one) || maySkip(name)));
+      const isAllowed = skipped.every(maySkip);
+      allowedSkips.push(...skipped.filter(maySkip));
       const [failed] = scenarios.length > 1 ? failedChapters(last.results) : [];
       const alone = target.gate.filter(({ scenario }) => scenario.name === failed);
       if (alone.length > 0 && !signal.aborted && options.failFast !== true) {
@@ -120,7 +126,7 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
     ...(isCutOff && { error: 'the container engine went away, so the gate stopped' }),
     runs,
     allowedSkips,
-    notRun: target.gate.map(({ scenario }) => scenario.name).filter((name) => !done.has(name)),
+    notRun: gateOn(target, backend).flatMap((entry) => (done.has(entry) ? [] : entry.scenario.name)),
     environment: (isCutOff && attempts[0]?.results.environment) || (await target.environment(backend)),
   };
   writeJson(directory, FILES.results, results);
@@ -130,10 +136,10 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
 
 /** The entries that these options choose, with those of one cluster as one entry. A shard may be empty. */
 export function runsOf(
-  options: Pick<GateOptions, 'target' | 'quick' | 'shard' | 'roundsOf'>,
+  options: Pick<GateOptions, 'target' | 'backend' | 'quick' | 'shard' | 'roundsOf'>,
 ): readonly GateEntry[] {
-  const { target, quick, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
-  const chosen = target.gate.filter((entry) => entry.quick === true || quick !== true);
+  const { target, backend, quick, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
+  const chosen = gateOn(target, backend).filter((entry) => entry.quick === true || quick !== true);
   // Neighbours stay together, so that a shard needs few clusters.
   const own = chosen.filter((_, i) => Math.floor((i * count) / chosen.length) + 1 === index);
   const clusterOf = (entry: GateEntry): GateEntry | string =>

@@ -9,6 +9,7 @@ import { runAndReport } from '../../report/write.ts';
 import { judged } from '../checker.ts';
 import type { Checker, Violation } from '../checker.ts';
 import { FAULT } from '../history/events.ts';
+import { gateOn } from '../target.ts';
 import { runGate, runsOf } from '../run/gate.ts';
 import type { GateOptions } from '../run/gate.ts';
 import { scheduleOf } from '../run/run.ts';
@@ -89,7 +90,7 @@ it('gives a chapter the same victims when it is alone, and other chapters other 
 
 it.each([1, 2, 3, 7, 50])('puts each scenario of the gate into exactly one of %i shards', (count) => {
   const played = Array.from({ length: count }, (_, i) =>
-    runsOf({ target: LATTICE, shard: { index: i + 1, count } }),
+    runsOf({ target: LATTICE, backend: 'containers', shard: { index: i + 1, count } }),
   )
     .flat()
     .flatMap(
@@ -97,7 +98,9 @@ it.each([1, 2, 3, 7, 50])('puts each scenario of the gate into exactly one of %i
         scheduleOf({ target: LATTICE, scenario, nodes: 5, seed: 1, rounds: 1, durationMs: null }).chapters ??
         [],
     );
-  expect(played.map(({ name }) => name)).toEqual(LATTICE.gate.map(({ scenario }) => scenario.name));
+  expect(played.map(({ name }) => name)).toEqual(
+    gateOn(LATTICE, 'containers').map(({ scenario }) => scenario.name),
+  );
 });
 
 function chapter(name: string, kind: string, claims = {}): Scenario {

@@ -36,6 +36,8 @@ export class LyingCore {
   #isWaiting = false;
   /** when it may spread records next */
   #spreadAt = 0;
+  /** the records that it has spread last */
+  #spread: readonly SignedRecord[] = [];
 
   /** @param links it spreads records only while it reaches so many members over P2P */
   constructor(core: Core, { id, sign }: Signer, links: number) {
@@ -90,8 +92,14 @@ export class LyingCore {
     // The lab computes roots from listings, which show no tombstones.
     const records = this.#liar.records(this.#known()).filter(({ value }) => value !== null);
     this.#count(records.length);
-    if (records.length === 0) return told;
-    return [...told, ...this.#keep(records, now), { type: 'publish', records, awaited: null }];
+    // A member may remember a lie wrongly, so each is told twice. Gossip would drop an equal message.
+    const [known] = this.#known();
+    const again = this.#spread.length > 0 && known !== undefined ? [...this.#spread, known] : [];
+    this.#spread = records;
+    const published = [records, again].flatMap((batch): Effect[] =>
+      batch.length === 0 ? [] : [{ type: 'publish', records: batch, awaited: null }],
+    );
+    return [...told, ...this.#keep(records, now), ...published];
   }
 
   /**

@@ -64,9 +64,6 @@ export interface LatticePreparation extends Preparation {
   readonly firstImage?: string | undefined;
 }
 
-/** A step of changing the cluster's key, as the node's command `key` names it. */
-export type KeyStep = 'add' | 'use' | 'remove';
-
 /** A member with a program or settings of its own. */
 export interface Guest {
   /** a module, from the project's root; default: the node's own */

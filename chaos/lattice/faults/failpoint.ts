@@ -78,8 +78,8 @@ async function changeKeyTwice(cluster: OwnCluster, visits: readonly Visit[]): Pr
   const waiting = visits.filter(({ points }) => points.some(needsKeyChange));
   if (waiting.length === 0) return;
   await poll(async () => waiting.every(({ starts }) => starts > 0) || null, VISIT);
-  await cluster.changeKey('add');
-  await cluster.changeKey('remove');
+  await cluster.administer('key', 'add');
+  await cluster.administer('key', 'remove');
 }
 
 /** One node on its way through its points. */

@@ -4,7 +4,6 @@
  */
 import { poll, StepFault } from '../../plugin.ts';
 import type { Check, ClusterNode, FaultKind, FaultSpec } from '../../plugin.ts';
-import type { KeyStep } from '../cluster/cluster.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
@@ -38,8 +37,8 @@ function changedKey(cluster: OwnCluster): StepFault {
         holds: await hasRead(node, keys),
       })),
     );
-  const change = async (step: KeyStep): Promise<void> => {
-    keys = (await cluster.changeKey(step)).match(FINGERPRINT) ?? [];
+  const change = async (step: 'add' | 'use' | 'remove'): Promise<void> => {
+    keys = (await cluster.administer('key', step)).match(FINGERPRINT) ?? [];
     await poll(async () => ((await checks()).every(({ holds }) => holds) ? true : null), {
       everyMs: LOOK_EVERY_MS,
       budgetMs: READ_BUDGET_MS,

@@ -2,6 +2,9 @@
 import { z } from 'zod';
 import { endOf, namedBy } from '../../plugin.ts';
 import type { ActionStep, Hold, Step } from '../../plugin.ts';
+import { whyNotOwn } from '../faults/own-cluster.ts';
+import { revokeToken } from '../requests/revoked-token.ts';
+import { rollBack } from '../store/rollback.ts';
 import { intrude } from './probes/intruder.ts';
 import { settle } from './settle.ts';
 import { measureTraffic } from './traffic.ts';
@@ -11,8 +14,8 @@ import type { Context } from '../context.ts';
 
 interface Action {
   readonly fields: z.ZodRawShape;
-  /** simulated nodes have none */
-  readonly needsPorts?: true;
+  /** why this cluster cannot play it; null: it can */
+  whyNot?(cluster: Context['cluster']): string | null;
 
   /** Called for all nodes of the step at once. */
   perform(context: Context, member: Member, fields: ActionStep['fields'], hold: Hold): Promise<void>;
@@ -46,13 +49,30 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
   /** somebody without the cluster's key tries both lungs of the node */
   intrude: {
     fields: {},
-    needsPorts: true,
+    whyNot: whyNoPorts,
     perform: (context, member) => {
       context.progress(`an intruder at ${member.node.name}`);
       return intrude(context, member);
     },
   },
+  /** an operator makes a backup through the node, and rolls the cluster back to it */
+  'roll-back': {
+    fields: {},
+    whyNot: (cluster) => whyNotOwn({ kind: 'roll-back' }, cluster),
+    perform: rollBack,
+  },
+  /** an operator revokes a token that has streams open at the node */
+  'revoke-token': {
+    fields: {},
+    whyNot: (cluster) =>
+      whyNotOwn({ kind: 'revoke-token' }, cluster) ?? (cluster.bank ? null : 'it needs `setup: bank`'),
+    perform: revokeToken,
+  },
 };
+
+function whyNoPorts({ clientOf }: Context['cluster']): string | null {
+  return clientOf === undefined ? null : 'these nodes have no ports to connect to';
+}
 
 /** Rejects a `force` that is cut short: another `force` or a restart of the node ends it. */
 export function problemOfActions(steps: readonly Step[]): string | null {

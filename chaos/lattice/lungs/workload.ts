@@ -122,9 +122,7 @@ class LungClients implements Clients {
       const names = cluster.nodes.map(({ name }) => name);
       const missing = nodes.filter((node) => !names.includes(node)).join(', ');
       if (missing !== '') return `there is no ${missing}; the nodes are ${names.join(', ')}`;
-      return own.needsPorts && cluster.clientOf !== undefined
-        ? 'these nodes have no ports to connect to'
-        : null;
+      return own.whyNot?.(cluster) ?? null;
     };
     const members = this.#context.members.filter(({ node }) => nodes.includes(node.name));
     return {

@@ -12,6 +12,8 @@ export interface Generated {
   readonly tag: string;
   readonly what: string;
   readonly isValid: boolean;
+  /** it is the valid sample of a route whose answer does not end */
+  readonly isStream?: boolean;
   readonly method: string;
   /** with its query */
   readonly path: string;
@@ -31,6 +33,7 @@ interface Operation {
   readonly operationId: string;
   readonly tags: readonly [string];
   readonly parameters: readonly Parameter[];
+  readonly responses: Readonly<Record<string, { readonly description: string }>>;
   readonly requestBody?: { readonly content: { readonly 'application/json': { readonly schema: Schema } } };
 }
 
@@ -47,7 +50,7 @@ export function generateRequests(): readonly Generated[] {
 }
 
 function* requestsOf(method: string, template: string, operation: Operation): Generator<Generated> {
-  const { operationId: route, tags, parameters, requestBody } = operation;
+  const { operationId: route, tags, parameters, requestBody, responses } = operation;
   const schema = requestBody?.content['application/json'].schema;
   const samples = parameters.flatMap((one) =>
     one.required ? [[one.name, sampleOf(one.schema, one.name)]] : [],
@@ -63,7 +66,7 @@ function* requestsOf(method: string, template: string, operation: Operation): Ge
     isValid,
   });
 
-  yield request('', true, {});
+  yield request('', true, { isStream: responses['200']?.description.includes('text/event-stream') === true });
   if (method === 'GET') yield request('', true, { method: 'HEAD' });
   yield request('a method that it lacks', false, { method: 'PATCH' });
   yield request('an unknown parameter', false, { path: pathWith({ unknown: 1 }) });

@@ -26,6 +26,8 @@ export interface Schema {
 
 export type Variant = readonly [what: string, value: unknown, isValid: boolean];
 
+type RawJson = JSON & { rawJSON(text: string): object };
+
 /** Keys begin with this. Whoever sends a request replaces the zeros with as many other digits. */
 export const SCOPE = `${REQUEST_KEYS}000000/`;
 export const KEY = `${SCOPE}key`;
@@ -54,12 +56,24 @@ const KEY_LIMITS: readonly Variant[] = [
   ['has 513 bytes', keyOf(513), false],
   ['is no UTF-8', `${KEY}\uD800`, false],
 ];
+/** Numbers within and beyond what a double holds, in each spelling of JSON. */
+const NUMBERS = Object.entries({
+  '1e2': true,
+  '1e400': false,
+  '1e-400': false,
+  '1.00000000000000000001e0': false,
+}).flatMap(([number, isValid]) =>
+  [...new Set([number, number.replace(/e(?=\d)/, 'e+')])]
+    .flatMap((text) => [text, text.toUpperCase(), `-${text}`])
+    .map((text): Variant => [`is ${text}`, (JSON as RawJson).rawJSON(text), isValid]),
+);
 /** By field: the limits of DESIGN section 5, which JSON Schema cannot state. */
 const LIMITS: Readonly<Record<string, readonly Variant[]>> = {
   ...Object.fromEntries(['key', 'prefix', 'start', 'end', 'after'].map((name) => [name, KEY_LIMITS])),
   value: [
     ['has 64 KiB', 'v'.repeat(65_534), true],
     ['has 64 KiB and a byte', `${'v'.repeat(65_533)}é`, false],
+    ...NUMBERS,
   ],
 };
 

@@ -37,14 +37,18 @@ const CLUSTERS = {
     'small-limits',
     'failpoints',
     'revocation',
+    'rollback',
     'ledger',
   ],
 };
 
 /** The scenarios that decide whether the lattice may be trusted, in this order. */
-export const GATE: readonly GateEntry[] = Object.entries(CLUSTERS).flatMap(([cluster, names]) =>
-  names.map((name) => ({ scenario: shipped(name), cluster, quick: QUICK.has(name) })),
-);
+export const GATE: readonly GateEntry[] = [
+  { scenario: shipped('swarm'), backend: 'simulated' },
+  ...Object.entries(CLUSTERS).flatMap(([cluster, names]) =>
+    names.map((name) => ({ scenario: shipped(name), cluster, quick: QUICK.has(name) })),
+  ),
+];
 
 /** The last five compute their steps, so they are written in TypeScript. */
 const MORE = [

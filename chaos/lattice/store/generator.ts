@@ -1,6 +1,7 @@
 /**
- * Random operations on a few hot keys. The kind, the nodes, `w`, the condition, the time-to-live and the size are drawn
- * independently, so every combination occurs. The generator waits for no answer and expects nothing: the model judges.
+ * Random operations on a few hot keys. The kind, the nodes, `w`, the condition, the time-to-live, the size and the
+ * credentials are drawn independently, so every combination occurs. The generator waits for no answer and expects
+ * nothing: the model judges.
  *
  * Keys come in pairs, which a batch and a delete by prefix write together. After some writes a pair is retired, and
  * only read from then on. So the model's bounds stay sharp, and the final state has keys whose last write met a fault.
@@ -10,7 +11,9 @@
 import { allOrFirstError, oneOf } from '../../plugin.ts';
 import { HOT_PREFIX, LARGE, LARGEST } from '../keys.ts';
 import type { ClientModules } from '../loops.ts';
-import type { Member } from '../member.ts';
+import type { Member, OtherCaller } from '../member.ts';
+import { OBSERVED } from '../observations.ts';
+import { hasRight } from '../requests/callers.ts';
 import type { Acks } from './calls.ts';
 import type { Written } from './recorder.ts';
 
@@ -34,6 +37,8 @@ const CHOICES = {
   condition: [[70, 'none'], [17, 'latest'], [5, 'any'], [8, 'absent']],
   ttlMs: [[78, null], [6, 300], [6, 1_000], [10, LONG_TTL_MS]],
   size: [[90, ''], [9, LARGE], [1, LARGEST]],
+  /** whether the call has any caller's token, and not the lab's own */
+  isOtherCaller: [[90, false], [10, true]],
   /** whether a read goes to a pair of any age */
   isOld: [[85, false], [15, true]],
 } as const satisfies Record<string, Weighted<unknown>>;
@@ -63,18 +68,24 @@ export class Generator {
 
   /** Starts the next calls. */
   step(): void {
-    const { members, random } = this.#modules;
+    const { members, otherCallers, random } = this.#modules;
     const running = members.filter(({ node }) => node.state === 'running');
     const pair = oneOf(this.#hot, random);
     const side = random() < 0.5 ? 0 : 1;
     for (let left = running.length === 0 ? 0 : this.#draw(CHOICES.calls); left > 0; left -= 1) {
-      const member = oneOf(running, random);
+      const own = oneOf(running, random);
+      const others = otherCallers.filter(({ node }) => node === own.node);
+      const other = others.length > 0 && this.#draw(CHOICES.isOtherCaller) ? oneOf(others, random) : null;
+      const member = other ?? own;
       const kind = this.#draw(CHOICES.kind);
       const w = kind === 'put' || kind === 'delete' || kind === 'batch' ? this.#drawAcks() : undefined;
       const queue = `${member.node.name} ${w}`;
       if ([...this.#open.values()].filter((one) => one === queue).length >= OPEN_MAX) continue;
       const isRead = kind === 'get' || kind === 'list' || kind === 'prove';
-      const call = isRead ? this.#read(kind, member, pair, side) : this.#write(kind, member, pair, side, w);
+      const begun = isRead ? this.#read(kind, member, pair, side) : this.#write(kind, member, pair, side, w);
+      const call = begun.then(
+        (result) => other && this.#noteAccess(other, isRead ? 'read' : 'write', result),
+      );
       this.#open.set(call, queue);
       // A call that has met a bug of the lab stays, so that `stop` throws its error.
       call.then(() => this.#open.delete(call)).catch(() => undefined);
@@ -85,6 +96,19 @@ export class Generator {
   /** Resolves when every call has its outcome. */
   async stop(): Promise<void> {
     await allOrFirstError([...this.#open.keys()]);
+  }
+
+  /** The model judges every call that was served. This tells whether it should have been. */
+  #noteAccess({ node, caller }: OtherCaller, verb: 'read' | 'write', result: unknown): void {
+    if (hasRight(caller, `${verb}:${HOT_PREFIX}`) || result === 'info') return;
+    const found = result === 'fail' ? 'refused' : 'served';
+    const probe = {
+      check: `${verb}-access`,
+      what: `a ${verb} by ${caller.name}`,
+      wanted: ['refused'],
+      found,
+    };
+    this.#modules.history.add(OBSERVED.probe.op(probe, node.name));
   }
 
   #read(kind: 'get' | 'list' | 'prove', member: Member, pair: Pair, side: 0 | 1): Promise<unknown> {
@@ -118,7 +142,8 @@ export class Generator {
           { ...acks, ...ttl, ...condition },
           recorder.label() + size,
         );
-        return typeof written === 'string' || pair.puts.push({ ...written, key });
+        if (typeof written !== 'string') pair.puts.push({ ...written, key });
+        return written;
       }
       case 'delete':
         return recorder.delete(member, key, { ...acks, ...condition });

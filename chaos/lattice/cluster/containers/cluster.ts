@@ -23,7 +23,7 @@ import {
 import type { Capability, Changes, Inspection, NetworkHooks, Replica } from '../../../plugin.ts';
 import { Bank } from '../bank.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
-import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
+import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import {
   CHECKOUT,
   ensureGuestImage,
@@ -122,6 +122,11 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     return (await (this.#cpuReader ??= openCpuReader(this)))(this.nodes);
   }
 
+  /** The node's command line, for the lab's machine. */
+  get program(): string {
+    return path.join(this.#options.checkout ?? CHECKOUT, 'node/main.ts');
+  }
+
   /** Whether the engine had this image when the cluster started. */
   hasImage(name: string): boolean {
     return this.#localImages.has(name);
@@ -191,9 +196,9 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     this.#hasLeavers = true;
   }
 
-  /** As `docker compose run --rm init key STEP`. @returns the keys by fingerprint, the one in use first */
-  changeKey(step: KeyStep): Promise<string> {
-    return this.#runInit(`key-${step}`, { command: ['key', step] });
+  /** As `docker compose run --rm init WORDS`: a command that changes keys or tokens. @returns what it printed */
+  administer(...words: readonly string[]): Promise<string> {
+    return this.#runInit(words.slice(0, 2).join('-'), { command: [...words] });
   }
 
   async #runInit(name: string, changes: Changes): Promise<string> {

@@ -5,6 +5,7 @@ import {
   FaultError,
   FAULTS_IMAGE,
   HOG_SECONDS_MAX,
+  KILLED,
   labelsOf,
   NodeStartError,
 } from '../../../plugin.ts';
@@ -44,8 +45,6 @@ const NOWHERE = 'http://127.0.0.1:1';
 const ABANDONED = 'it was given up';
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
-/** The exit code after SIGKILL. */
-const KILLED = 137;
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly idlePorts = IDLE_PORTS;

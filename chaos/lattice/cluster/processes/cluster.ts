@@ -14,13 +14,13 @@ import { Bank } from '../bank.ts';
 import { TcpProxy } from './proxy.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
-import type { Guest, KeyStep, LatticeCluster, LatticeOptions } from '../cluster.ts';
+import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import { DIRECTORY_PREFIX, Reaper, removeLabDirectory, writeRunFile } from '../../../plugin.ts';
 import type { CloseReport, Network } from '../../../plugin.ts';
 import { localCpuTimes } from '../cpu-times.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';
 import { freePorts } from './free-ports.ts';
-import { ProcessNode } from './node.ts';
+import { inherited, ProcessNode } from './node.ts';
 import { LATTICE_PORTS } from '../ports.ts';
 import { networkOf } from './network.ts';
 
@@ -168,16 +168,24 @@ export class ProcessCluster implements LatticeCluster {
     rmSync(node.directory, { recursive: true, force: true, maxRetries: 3 });
   }
 
-  /** @returns the keys by fingerprint, as the node's `key` command prints them */
-  changeKey(step: KeyStep): Promise<string> {
-    return this.#aethel('key', step, '--file', this.#keyFile);
+  /** The node's command line. */
+  get program(): string {
+    return this.#options.main ?? MAIN;
+  }
+
+  /** Runs a command that changes keys or tokens. @returns what it printed */
+  async administer(...words: readonly string[]): Promise<string> {
+    const env = { ...inherited(), ...this.#bankEnv, AETHEL_CLUSTER_KEY_FILE: this.#keyFile };
+    // Run in the cluster's directory, so that a .env in the lab's working directory does not apply.
+    return (await promisify(execFile)(process.execPath, [MAIN, ...words], { cwd: this.directory, env }))
+      .stdout;
   }
 
   /** Makes the files and settings of docs/how-to/secure.md, "Without compose". */
   async #secure(bank: Bank): Promise<void> {
     const file = (name: string): string => path.join(this.directory, name);
     writeFileSync(file('api.tokens'), bank.tokensFile, { mode: 0o600 });
-    await this.#aethel('tls', 'init', '--authority', file('authority'), '--out', this.directory);
+    await this.administer('tls', 'init', '--authority', file('authority'), '--out', this.directory);
     bank.trust(readFileSync(file('ca.pem'), 'utf8'));
     this.#bankEnv = {
       ...bank.env,
@@ -185,13 +193,6 @@ export class ProcessCluster implements LatticeCluster {
       AETHEL_TLS_CERT_FILE: file('node.pem'),
       AETHEL_TLS_KEY_FILE: file('node.pem'),
     };
-  }
-
-  async #aethel(...command: readonly string[]): Promise<string> {
-    const words = [MAIN, ...command];
-    // Run in the cluster's directory, so that a .env in the lab's working directory does not apply.
-    const { stdout } = await promisify(execFile)(process.execPath, words, { cwd: this.directory });
-    return stdout;
   }
 
   /** Adds a node, without starting it, and its links to all other nodes. */

@@ -258,7 +258,7 @@ export class ProcessNode implements LatticeNode {
 }
 
 /** The environment that a node inherits: ours, without the AETHEL_ settings and NODE_OPTIONS. */
-function inherited(): NodeJS.ProcessEnv {
+export function inherited(): NodeJS.ProcessEnv {
   return Object.fromEntries(
     Object.entries(process.env).filter(([name]) => !name.startsWith('AETHEL_') && name !== 'NODE_OPTIONS'),
   );

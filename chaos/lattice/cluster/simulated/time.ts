@@ -14,6 +14,7 @@ export class VirtualTime implements Time {
   readonly #world: World;
   #isEnded = false;
   #isWoken = false;
+  #pause: Promise<unknown> | null = null;
   #failure: Error | null = null;
   readonly #waiting = new Set<(reason: Error) => void>();
 
@@ -57,6 +58,12 @@ export class VirtualTime implements Time {
     });
   }
 
+  /** No virtual time passes until this has ended. */
+  pausedFor<T>(work: Promise<T>): Promise<T> {
+    this.#pause = work.catch(() => undefined);
+    return work;
+  }
+
   /**
    * Advances time until `end` is called. If an event throws, all pending waits reject.
    * @returns what was thrown; null: nothing
@@ -65,6 +72,7 @@ export class VirtualTime implements Time {
     while (!this.#isEnded) {
       // Run all pending promise callbacks before the next event.
       await turn();
+      await this.#pause;
       this.#isWoken = false;
       try {
         this.#world.runUntil(() => this.#isWoken || this.#isEnded, this.#world.now + STRETCH_MS);

@@ -13,6 +13,7 @@ import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { writesOf } from '../../store/writes.ts';
+import { FaultWindows, isFetching } from '../../windows.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const carried: Checker = {
@@ -37,8 +38,7 @@ class Carried implements Checking {
   readonly #facts: Fact[] = [];
   /** by key, then by node: when the key became readable */
   readonly #seen = new Map<string, Map<string, number>>();
-  /** from the loss of a state to the next recovery */
-  readonly #transfers: { readonly nodes: readonly string[]; readonly from: number; to: number }[] = [];
+  readonly #windows = new FaultWindows();
   /** Clients look for writes until the final reads begin, so this is the last line that tells of them. */
   #watchedUntil = 0;
 
@@ -50,13 +50,10 @@ class Carried implements Checking {
   add(op: Op): void {
     this.#reachability.add(op);
     this.#clock.add(op);
+    this.#windows.add(op);
     for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#facts.push({ key, node, invokedAt, endedAt });
-    if (FAULT.is(op) && op.value.phase === 'begun' && op.value.destroysState)
-      this.#transfers.push({ nodes: op.value.nodes, from: op.time, to: Infinity });
-    if (LAB.mark.is(op) && op.value === 'recovered')
-      for (const transfer of this.#transfers) transfer.to = Math.min(transfer.to, op.time);
     if (OBSERVED.seen.is(op) || FAULT.is(op) || LAB.limit.is(op))
       this.#watchedUntil = Math.max(this.#watchedUntil, op.time);
     if (OBSERVED.seen.is(op))
@@ -66,13 +63,14 @@ class Carried implements Checking {
   verdict(): Finding {
     const periods = this.#reachability.periods(0, this.#watchedUntil);
     const { arrivalLimitMs, recoveryLimitMs } = this.#reachability;
+    const windows = this.#windows.all;
     const violations: Violation[] = [];
     const counts = { arrived: 0, crossed: 0 };
     let isCutToBlame = false;
     for (const { key, node, invokedAt, endedAt } of this.#facts) {
       const later = periods.filter(({ to }) => to > invokedAt);
       for (const reader of later[0]?.readersOf(node) ?? []) {
-        if (this.#isFetching(reader, endedAt)) continue;
+        if (isFetching(windows, reader, endedAt)) continue;
         const seenAt = this.#seen.get(key)?.get(reader) ?? Infinity;
         const parted = later.find((one) => one.from >= seenAt || !one.readersOf(node).includes(reader));
         const until = Math.min(seenAt, parted?.from ?? this.#watchedUntil);
@@ -102,10 +100,6 @@ class Carried implements Checking {
       [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), 'no write crossed a cut'],
     );
     return this.#clock.qualify(covered);
-  }
-
-  #isFetching(node: string, at: number): boolean {
-    return this.#transfers.some(({ nodes, from, to }) => nodes.includes(node) && from <= at && at < to);
   }
 
   #mustCross(period: Period): boolean {

@@ -5,7 +5,9 @@
  * - a node never reports other modes for longer than the limit of a change;
  * - it keeps the expected mode once it has it, unless the machine has just stalled. A real node may lose it once in a
  *   span without that, because the lab does not see the stalls of a disk or a hypervisor;
- * - at no time does a node report a lung on which it counts no live peer itself.
+ * - at no time does a node report a lung on which it counts no live peer itself;
+ * - it gives up no peer on HTTP that no fault has touched, apart from stalls and once in a run. The other direction or
+ *   a third node would hide a broken link from every other checker.
  */
 import type { SyncMode } from '../../../../node/protocol/events.ts';
 import { judged, LAB, sometimes, unknown } from '../../../plugin.ts';
@@ -25,6 +27,9 @@ export const modeHonesty: Checker = {
 
 /** So much starved time within so long before a wrong mode explains it: heartbeats were late. A guess. */
 const STALL = { starvedMs: 250, withinMs: 3_000 };
+
+/** For so long a fault may still make a node give up a peer. On sound nodes, the longest seen was below 10 s. */
+const AFTERMATH_MS = 10_000;
 
 interface Span {
   readonly node: string;
@@ -68,6 +73,7 @@ class ModeHonesty implements Checking {
     const violations = [
       ...statuses.flatMap(contradictions),
       ...spans.flatMap(({ span, during }) => this.#judge(span, during)),
+      ...this.#falseAlarms(statuses, periods).slice(this.#reachability.isSimulated ? 0 : 1),
     ];
     const confirmed = spans.filter(({ span, during }) => during.some(({ mode }) => mode === span.mode));
     const other = confirmed.filter(({ span }) => span.mode !== 'P2P').length;
@@ -84,6 +90,29 @@ class ModeHonesty implements Checking {
       [!hadToChange || other > 0, 'no node was seen to leave P2P when it had to'],
     );
     return this.#clock.qualify(finding);
+  }
+
+  #falseAlarms(
+    statuses: readonly OpOf<typeof OBSERVED.status>[],
+    periods: readonly Period[],
+  ): readonly Violation[] {
+    const before = new Map<string, number>();
+    return statuses.flatMap(({ node, time: at, value: { httpUp } }) => {
+      const hasFallen = httpUp < (before.get(node) ?? 0);
+      before.set(node, httpUp);
+      if (!hasFallen || this.#clock.starvedMs(at - STALL.withinMs, at, 'timer') >= STALL.starvedMs) return [];
+      const recent = periods.filter(({ from, to }) => to > at - AFTERMATH_MS && from <= at);
+      const untouched = this.#nodes.filter(
+        (peer) =>
+          peer !== node && recent.every((one) => one.modeOf(node) && one.isReachable(node, peer, 'http')),
+      ).length;
+      if (recent.length === 0 || httpUp >= untouched) return [];
+      return {
+        what: `${node} counted ${httpUp} peers on HTTP, although it could reach ${untouched}`,
+        at,
+        node,
+      };
+    });
   }
 
   #reportsOf(node: string): readonly Report[] {

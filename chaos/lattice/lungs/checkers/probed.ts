@@ -16,6 +16,7 @@ export const PROBED: readonly Checker[] = [
   probed('starts-without-p2p', 'a node whose P2P fails to start says so, and serves', 'P4'),
   probed('newcomer-waits', 'a newcomer is not ready, and denies no key, before it has the data', 'P9'),
   probed('refuses-when-full', 'a node with a full disk refuses writes', 'P9'),
+  probed('rolled-back', 'a rollback brings back the values and expiry times of the backup', 'P9'),
   probed('restored-copy', 'a restored node replaces no write that it has forgotten', 'P5'),
 ];
 
