@@ -59,7 +59,7 @@ export function renderLanes(
     const scale = scaleOf(from, to, LEFT, RIGHT);
     const bands = timeline.bands.filter((band) => band.from <= to && (band.to ?? to) >= from);
     const marks = timeline.marks.filter(({ at }) => from <= at && at <= to);
-    const content = html`${bands.map((band) => renderBand(band, rows, scale, translations))}
+    const content = html`${renderBands(bands, rows, scale, translations)}
     ${rows.map((row) => renderRow(row, scale, translations))}
     ${renderMarks(marks, scale, bottom, translations)}`;
     return html`<div class="wide">${renderChart(scale, bottom, content)}</div>`;
@@ -168,17 +168,28 @@ function colourOf(state: string): string {
   return `hsl(${digest.readUInt16BE() % 360} 62% ${42 + (digest.readUInt8(2) % 26)}%)`;
 }
 
-function renderBand(band: Band, rows: readonly Row[], scale: Scale, translations: Translations): Markup {
-  const affected = rows.filter(({ node }) => band.nodes.length === 0 || band.nodes.includes(node));
-  const x = scale.x(band.from);
-  const width = round(Math.max(1.5, scale.x(band.to ?? scale.to) - x));
-  const left = round(Math.min(x + 5, RIGHT - 6 * lettersOf(band.label, translations)));
-  const label = svgSaid(band.label, translations);
-  return html`<g class="band"
-    ><title>${titleOf(band)}</title>
-    ${affected.map(({ top, height }) => html`<rect x="${x}" y="${top}" width="${width}" height="${height - 3}" />`)}
-    ${affected.slice(0, 1).map(({ top, height }) => html`<text x="${left}" y="${top + height - 6}">${label}</text>`)}
-  </g>`;
+/** A label stands in the first of the band's rows that has room. Without one, only the title has it. */
+function renderBands(
+  bands: readonly Band[],
+  rows: readonly Row[],
+  scale: Scale,
+  translations: Translations,
+): readonly Markup[] {
+  const ends = new Map<Row, number>();
+  return bands.map((band) => {
+    const affected = rows.filter(({ node }) => band.nodes.length === 0 || band.nodes.includes(node));
+    const x = scale.x(band.from);
+    const width = round(Math.max(1.5, scale.x(band.to ?? scale.to) - x));
+    const length = LETTER * lettersOf(band.label, translations);
+    const left = round(Math.min(x + 5, RIGHT - length));
+    const row = affected.find((one) => (ends.get(one) ?? -Infinity) < left);
+    if (row !== undefined) ends.set(row, left + length);
+    return html`<g class="band"
+      ><title>${titleOf(band)}</title>
+      ${affected.map(({ top, height }) => html`<rect x="${x}" y="${top}" width="${width}" height="${height - 3}" />`)}
+      ${row ? html`<text x="${left}" y="${row.top + row.height - 6}">${svgSaid(band.label, translations)}</text>` : null}
+    </g>`;
+  });
 }
 
 function titleOf({ label, from, to, nodes }: Band): string {
@@ -201,19 +212,15 @@ function renderMarks(
   return marks.map(({ at, label, node }) => {
     const x = scale.x(at);
     const half = (Math.min(lettersOf(label, translations), LABEL_LETTERS) * LETTER) / 2;
-    const row = Math.max(
-      0,
-      ends.findIndex((end) => end < x - half),
-    );
-    ends[row] = x + half;
     const middle = round(Math.min(Math.max(x, LEFT + half), RIGHT - half));
+    const row = ends.findIndex((end) => end < middle - half);
+    if (row >= 0) ends[row] = middle + half;
+    const text = html`<text x="${middle}" y="${ROWS[row] ?? 0}"
+      >${svgSaid(label, translations, LABEL_LETTERS)}</text
+    >`;
     return html`<g class="mark"
       ><title>${node === '' ? label : `${node}: ${label}`}</title
-      ><line x1="${x}" x2="${x}" y1="${LABELS - 14}" y2="${bottom}" /><text
-        x="${middle}"
-        y="${ROWS[row] ?? 0}"
-        >${svgSaid(label, translations, LABEL_LETTERS)}</text
-      ></g
+      ><line x1="${x}" x2="${x}" y1="${LABELS - 14}" y2="${bottom}" />${row >= 0 ? text : null}</g
     >`;
   });
 }
