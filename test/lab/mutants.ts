@@ -370,7 +370,12 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'counts one member too few for each that it has forgotten',
     promise: 'P1',
     edits: [
-      { point: 'dismiss-members', code: (it) => `this.forgotten = [...register.out].length; ${it}` },
+      {
+        point: 'dismiss-members',
+        code: (it) => `
+          this.forgotten = (this.forgotten ?? 0) + [...this.#list].filter((id) => !list.has(id)).length;
+          ${it}`,
+      },
       {
         point: 'members-needed',
         code: (it) => it.replace('.count', '.count - (this.#roster.forgotten ?? 0)'),
