@@ -11,7 +11,8 @@ import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
-const JOIN = { everyMs: 100, budgetMs: 30_000 };
+/** The newcomer must first fetch the store. On a busy machine and with small pages, that took over 30 s. */
+const JOIN = { everyMs: 250, budgetMs: 180_000 };
 
 export const revocation: FaultKind<FaultSpec, OwnCluster> = {
   name: 'revocation',
