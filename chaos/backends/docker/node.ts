@@ -53,6 +53,7 @@ export interface NodeOptions {
 
 /** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
 const COMMANDS_MAX = 16;
+const PAUSE_TRIES = 3;
 /** The exit code of a process that SIGKILL ended. */
 export const KILLED = 137;
 /** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
@@ -272,7 +273,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
       this.#restarts = 0;
       // Otherwise it would pass through a cut until its new namespace has the rules.
       const waits = before !== undefined || this.modules.rules.areActive;
-      const isPaused = waits && (await this.#container.pause().then(() => true, unlessUnchanged));
+      const isPaused = waits && (await this.#pause().then(() => true, unlessUnchanged));
       await this.#enter(await this.inspect(), launchedAt);
       if (isPaused) {
         await before?.();
@@ -318,7 +319,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return this.#serial.run(async () => {
       const at = Date.now();
       if (this.#state !== 'running') return at;
-      await (how === 'cgroup' ? this.#container.pause() : this.inside('kill -STOP -1'));
+      await (how === 'cgroup' ? this.#pause() : this.inside('kill -STOP -1'));
       [this.#state, this.#frozenBy] = ['frozen', how];
       return at;
     });
@@ -396,6 +397,14 @@ export class ContainerNode implements RuledNode, ClusterNode {
       await this.#leave();
       await this.#catchUp({ isExpected: true });
       return at;
+    });
+  }
+
+  /** With cgroup v1, runc gives up after a moment if a process is in a long system call, and thaws the container. */
+  async #pause(triesLeft = PAUSE_TRIES): Promise<void> {
+    await this.#container.pause().catch((error: Error) => {
+      if (triesLeft <= 1 || !error.message.includes('unable to freeze')) throw error;
+      return this.#pause(triesLeft - 1);
     });
   }
 
