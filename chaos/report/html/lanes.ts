@@ -182,12 +182,13 @@ function renderBands(
     const width = round(Math.max(1.5, scale.x(band.to ?? scale.to) - x));
     const length = LETTER * lettersOf(band.label, translations);
     const left = round(Math.min(x + 5, RIGHT - length));
+    const label = svgSaid(band.label, translations);
     const row = affected.find((one) => (ends.get(one) ?? -Infinity) < left);
     if (row !== undefined) ends.set(row, left + length);
     return html`<g class="band"
       ><title>${titleOf(band)}</title>
       ${affected.map(({ top, height }) => html`<rect x="${x}" y="${top}" width="${width}" height="${height - 3}" />`)}
-      ${row ? html`<text x="${left}" y="${row.top + row.height - 6}">${svgSaid(band.label, translations)}</text>` : null}
+      ${row ? html`<text x="${left}" y="${row.top + row.height - 6}">${label}</text>` : null}
     </g>`;
   });
 }
