@@ -17,18 +17,18 @@ const PARTS = {
 };
 const parts = Object.entries(PARTS);
 
-const { args: chosen } = new Command('npm run check --')
+const command = new Command('npm run check --')
   .description('Runs the static checks and the quick tests, and stops at the first part that fails.')
   .addArgument(new Argument('[part...]', 'default: all').choices(Object.keys(PARTS)))
-  .addHelpText(
-    'after',
-    `\nParts:\n${parts.map(([name, command]) => `  ${name.padEnd(8)}${command}`).join('\n')}`,
-  )
+  .option('--static', 'without the part test')
+  .addHelpText('after', `\nParts:\n${parts.map(([name, line]) => `  ${name.padEnd(8)}${line}`).join('\n')}`)
   .parse();
+const { args: chosen } = command;
 
-for (const [name, command] of parts) {
+for (const [name, line] of parts) {
   if (chosen.length > 0 && !chosen.includes(name)) continue;
-  console.log(`\n> ${name}: ${command}`);
-  const { status } = spawnSync(command, { shell: true, stdio: 'inherit' });
+  if (name === 'test' && command.opts()['static'] === true) continue;
+  console.log(`\n> ${name}: ${line}`);
+  const { status } = spawnSync(line, { shell: true, stdio: 'inherit' });
   if (status !== 0) process.exit(status ?? 1);
 }

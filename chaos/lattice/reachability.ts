@@ -38,8 +38,8 @@ const DAMPING = { firstMs: 300, longestMs: 5_000 };
 const FLAP_MS = 6_000;
 
 export class Reachability {
+  readonly faults = new FaultWindows();
   readonly #nodes: readonly string[];
-  readonly #faults = new FaultWindows();
   readonly #forces: OpOf<typeof OBSERVED.force>[] = [];
   /** by node: each change of its mode, and how often in a row it had flapped by then */
   readonly #modes = new Map<string, { at: number; mode: SyncMode; flaps: number }[]>();
@@ -51,7 +51,7 @@ export class Reachability {
   }
 
   add(op: Op): void {
-    this.#faults.add(op);
+    this.faults.add(op);
     if (OBSERVED.force.is(op)) this.#forces.push(op);
     if (OBSERVED.status.is(op)) this.#noteMode(op);
     if (LAB.run.is(op)) this.#backend = op.value.backend;
@@ -172,7 +172,7 @@ export class Reachability {
 
   /** A taken P2P port counts as a restart, and as a cut of P2P. */
   #windows(): readonly FaultWindow[] {
-    return this.#faults.all.flatMap((window): readonly FaultWindow[] => {
+    return this.faults.all.flatMap((window): readonly FaultWindow[] => {
       if (window.spec.kind !== 'p2p-port-taken') return [window];
       const { nodes, completeAt } = window;
       const grudges = split(this.#nodes, [this.#nodes.filter((node) => !nodes.includes(node))]);

@@ -1,6 +1,6 @@
 /** What the lattice adds to the scenario format: its nodes, its workloads, its faults and its settings. */
 import type { TargetSchema, Workload } from '../plugin.ts';
-import { problemOfActions } from './lungs/actions.ts';
+import { actionsWorkload, problemOfActions } from './actions.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
 import { ledgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
@@ -24,5 +24,12 @@ export const LATTICE_SCHEMA: TargetSchema = {
 
 /** @param ledger another program than this checkout's ledger */
 export function workloadsOf(ledger?: string): readonly Workload[] {
-  return [storeWorkload, requestsWorkload, lungsWorkload, ledgerWorkload(ledger), swarmWorkload];
+  return [
+    storeWorkload,
+    requestsWorkload,
+    lungsWorkload,
+    actionsWorkload,
+    ledgerWorkload(ledger),
+    swarmWorkload,
+  ];
 }

@@ -80,11 +80,8 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
       }
       attempts.push(last);
       const scenarios = scenariosIn(last.results);
-      for (const one of target.gate)
-        if (
-          one === entry ||
-          (one.cluster !== undefined && scenarios.some((it) => it.name === one.scenario.name))
-        )
+      for (const one of entry.parts)
+        if (one.scenario === entry.scenario || scenarios.some((it) => it.name === one.scenario.name))
           done.add(one);
       if ((isCutOff = hasLostEngine(last.results))) break;
       // Nobody reads the output of a green CI job.
@@ -93,7 +90,7 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
       const isAllowed = skipped.every(maySkip);
       allowedSkips.push(...skipped.filter(maySkip));
       const [failed] = scenarios.length > 1 ? failedChapters(last.results) : [];
-      const alone = target.gate.filter(({ scenario }) => scenario.name === failed);
+      const alone = entry.parts.filter(({ scenario }) => scenario.name === failed);
       if (alone.length > 0 && !signal.aborted && options.failFast !== true) {
         progress.step(`${failed} has failed: playing it alone on a new cluster`);
         attempts.push({ ...(await attempt(together(`${failed}-alone`, alone))), isReplay: true });
@@ -134,19 +131,20 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
   return { results, attempts, target, checkers, directory };
 }
 
-/** The entries that these options choose, with those of one cluster as one entry. A shard may be empty. */
+/** The entries that these options choose, with those of one cluster as the `parts` of one. A shard may be empty. */
 export function runsOf(
   options: Pick<GateOptions, 'target' | 'backend' | 'quick' | 'shard' | 'roundsOf'>,
-): readonly GateEntry[] {
+): readonly (GateEntry & { readonly parts: readonly GateEntry[] })[] {
   const { target, backend, quick, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
   const chosen = gateOn(target, backend).filter((entry) => entry.quick === true || quick !== true);
   // Neighbours stay together, so that a shard needs few clusters.
   const own = chosen.filter((_, i) => Math.floor((i * count) / chosen.length) + 1 === index);
   const clusterOf = (entry: GateEntry): GateEntry | string =>
     (roundsOf?.(entry.scenario) ?? 1) > 1 ? entry : (entry.cluster ?? entry);
-  return Array.from(Map.groupBy(own, clusterOf), ([cluster, entries]) =>
-    typeof cluster === 'string' ? together(cluster, entries) : cluster,
-  );
+  return Array.from(Map.groupBy(own, clusterOf), ([cluster, parts]) => ({
+    ...(typeof cluster === 'string' ? together(cluster, parts) : cluster),
+    parts,
+  }));
 }
 
 function together(name: string, entries: readonly GateEntry[]): GateEntry {

@@ -2,7 +2,7 @@
  * Keeps a fault in force until the nodes have reacted to it, or their limit is over. So a fault can be short on a quiet
  * machine, a busy one gets its time, and a node that never reacts is seen not to. The checkers judge afterwards.
  */
-import { poll } from '../../plugin.ts';
+import { eventually } from '../eventually.ts';
 import { LARGEST } from '../keys.ts';
 import type { Member } from '../member.ts';
 import type { Context } from '../context.ts';
@@ -12,14 +12,9 @@ const MARGIN_MS = 1_000;
 
 /** Waits until every node reports the mode that it should, and a new write of each has reached all that it can. */
 export async function settle(context: Context): Promise<void> {
-  const { members, reachability, observer, history, facts, signal, clock } = context;
+  const { members, reachability, observer, history, facts } = context;
   const wait = (limitMs: number, isDone: () => boolean): Promise<unknown> =>
-    poll(async () => isDone() || null, {
-      everyMs: 50,
-      budgetMs: limitMs + MARGIN_MS,
-      signal,
-      time: clock.stopwatch(context),
-    });
+    eventually(context, isDone, limitMs + MARGIN_MS);
   const now = () => reachability.at(history.now());
   const untilReported = async ({ node: { name } }: Member): Promise<void> => {
     const mode = now().modeOf(name);

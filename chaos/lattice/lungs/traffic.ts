@@ -5,7 +5,8 @@
  */
 import { createHash } from 'node:crypto';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
-import { errorMessage, poll } from '../../plugin.ts';
+import { errorMessage } from '../../plugin.ts';
+import { eventually } from '../eventually.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
 import type { Traffic } from '../observations.ts';
@@ -34,7 +35,7 @@ async function measureOnce(
   context: Context,
   { node: { name: node }, client }: Member,
 ): Promise<Traffic | null> {
-  const { members, reachability, history, signal, clock } = context;
+  const { members, reachability, history } = context;
   const situation = reachability.at(history.now());
   const readers = members.filter((one) => situation.readersOf(node).includes(one.node.name));
   const peer = readers.find((one) => situation.isReachable(node, one.node.name, 'http'))?.node.name;
@@ -54,22 +55,17 @@ async function measureOnce(
   const end = await capture(context.cluster, node, peer).catch(failed);
   const store = client.store();
   const written = await store.put(key, value).catch(() => null);
-  const haveIt = async (): Promise<true | null> => {
+  const haveIt = async (): Promise<boolean> => {
     const found = await Promise.all(readers.map((reader) => reader.client.get(key).catch(() => null)));
-    return found.every((entry) => entry?.value === value) || null;
+    return found.every((entry) => entry?.value === value);
   };
-  const hasArrived = await poll(haveIt, {
-    everyMs: 50,
-    budgetMs: reachability.recoveryLimitMs,
-    signal,
-    time: clock.stopwatch(context),
-  });
+  const hasArrived = await eventually(context, haveIt);
   const after = await client.status().catch(() => null);
   const sent = (await end?.().catch(failed)) ?? null;
   await store.put(key, 0).catch(() => undefined);
 
   const line = { mode: before.sync_mode, valueBytes: VALUE_BYTES };
-  if (sent === null || hasArrived === null || after?.mode_since !== before.mode_since)
+  if (sent === null || !hasArrived || after?.mode_since !== before.mode_since)
     return { ...line, captured: null };
   const roots = [before.merkle_root, written?.merkle_root, after.merkle_root].filter(
     (root) => root !== undefined,

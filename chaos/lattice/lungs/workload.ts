@@ -5,17 +5,7 @@
 import { isLinkedWithAll } from '../cluster/linked.ts';
 import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
 import { budgetOf, Duration, LAB } from '../../plugin.ts';
-import type {
-  Action,
-  ActionStep,
-  Chapter,
-  Claims,
-  Clients,
-  FaultWatch,
-  Injection,
-  Workload,
-} from '../../plugin.ts';
-import { ACTIONS } from './actions.ts';
+import type { Chapter, Claims, Clients, FaultWatch, Injection, Workload } from '../../plugin.ts';
 import { z } from 'zod';
 import { OBSERVED } from '../observations.ts';
 import { budgets } from './checkers/budgets.ts';
@@ -44,7 +34,6 @@ export const lungsWorkload: Workload = {
     ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
     recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
   },
-  actions: ACTIONS,
   checkers: (claims) => [
     modeHonesty,
     modeTraffic,
@@ -111,24 +100,6 @@ class LungClients implements Clients {
         if (isAlone() && fault !== null) measureLifted(context, fault, at);
         await reaction.healed();
       },
-    };
-  }
-
-  action({ action, nodes, fields }: ActionStep): Action | null {
-    const own = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
-    if (own === undefined) return null;
-    const whyNot = (): string | null => {
-      const { cluster } = this.#context;
-      const names = cluster.nodes.map(({ name }) => name);
-      const missing = nodes.filter((node) => !names.includes(node)).join(', ');
-      if (missing !== '') return `there is no ${missing}; the nodes are ${names.join(', ')}`;
-      return own.whyNot?.(cluster) ?? null;
-    };
-    const members = this.#context.members.filter(({ node }) => nodes.includes(node.name));
-    return {
-      whyNot: whyNot(),
-      perform: async (hold) =>
-        void (await Promise.all(members.map((one) => own.perform(this.#context, one, fields, hold)))),
     };
   }
 

@@ -6,8 +6,8 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import https from 'node:https';
-import { poll } from '../../plugin.ts';
 import type { Context } from '../context.ts';
+import { eventually } from '../eventually.ts';
 import type { OwnCluster } from '../faults/own-cluster.ts';
 import { ask, recorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
@@ -16,24 +16,17 @@ import { generateRequests } from './generate.ts';
 const STATUS = '/api/lattice/p2p/status';
 
 export async function revokeToken(context: Context, member: Member): Promise<void> {
-  const { cluster, clock, history, reachability, signal } = context;
+  const { cluster, history } = context;
   const record = recorder(context, member, 'read-access');
   const administer = (...words: string[]): Promise<string> =>
     (cluster as OwnCluster).administer('token', ...words);
   const name = `revoked-${Math.round(history.now())}`;
   const [token = ''] = /aethel_\w+_[\w-]+/.exec(await administer('add', name, 'read', 'operate')) ?? [];
   const headers = { authorization: `Bearer ${token}` };
-  const eventually = (isSo: () => Promise<boolean>): Promise<true | null> =>
-    poll(async () => (await isSo()) || null, {
-      everyMs: 100,
-      budgetMs: reachability.recoveryLimitMs,
-      time: clock.stopwatch(context),
-      signal,
-    });
   const answers = async (what: string, wanted: string): Promise<void> => {
     const status = async (): Promise<string | null> =>
       (await ask(context, member, STATUS, { headers })).status;
-    await eventually(async () => (await status()) === wanted);
+    await eventually(context, async () => (await status()) === wanted);
     record({ what, wanted: [wanted], found: await status() });
   };
   const agents: https.Agent[] = [];
@@ -70,7 +63,7 @@ export async function revokeToken(context: Context, member: Member): Promise<voi
     tell('with a new token', 'open');
     await administer('revoke', name);
     await answers('a revoked token', '401');
-    await eventually(async () => streams.every(({ response }) => response?.closed));
+    await eventually(context, () => streams.every(({ response }) => response?.closed));
     tell('after its token was revoked', 'closed');
   } finally {
     for (const agent of agents) agent.destroy();

@@ -71,7 +71,8 @@ function storeCall<In extends z.ZodRawShape, Out extends z.ZodRawShape>(
   output: Out,
 ) {
   return callType(`store.${name}`, {
-    input: z.strictObject(input),
+    // `caller`: who made the call, unless it has the lab's own token.
+    input: z.strictObject({ ...input, caller: ShortText.optional() }),
     output: z.strictObject({ ...Tries.shape, ...output }),
     failure,
   });

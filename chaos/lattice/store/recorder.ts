@@ -5,7 +5,7 @@ import { NodeUnreachableError } from '../cluster/client.ts';
 import type { FoundEntry, Store } from '../cluster/client.ts';
 import type { CallType, History } from '../../plugin.ts';
 import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
-import type { Member } from '../member.ts';
+import type { Member, OtherCaller } from '../member.ts';
 import { STORE } from './calls.ts';
 import type { Acks, Found, Tries } from './calls.ts';
 
@@ -154,7 +154,7 @@ export class Recorder {
 
   /** Records one call of any type. @param act makes it, and returns its output */
   async call<Input, Output extends object>(
-    member: Member,
+    member: Member | OtherCaller,
     { f }: CallType<Input, Output, unknown>,
     value: NoInfer<Input>,
     act: (client: Client) => Promise<NoInfer<Output>>,
@@ -163,7 +163,8 @@ export class Recorder {
     const idle = this.#idle.get(member) ?? [];
     this.#idle.set(member, idle);
     const client = idle.pop() ?? this.#connect(member);
-    const call = this.#history.invoke({ f, value, node: member.node.name });
+    const caller = 'caller' in member && { caller: member.caller.name };
+    const call = this.#history.invoke({ f, value: { ...value, ...caller }, node: member.node.name });
     try {
       const ok = await act(client);
       call.complete('ok', { ...ok, ...triesOf(client) });

@@ -13,6 +13,7 @@ export interface Write extends Pick<Call, 'node' | 'invokedAt' | 'outcome'> {
   /** the two values of its call; the same for all writes of a batch */
   readonly call: {
     readonly isBatch: boolean;
+    readonly caller?: string | undefined;
     readonly prefix?: string | undefined;
     readonly ttlMs?: number | undefined;
     readonly w?: Acks | undefined;

@@ -13,7 +13,7 @@ import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { writesOf } from '../../store/writes.ts';
-import { FaultWindows, isFetching } from '../../windows.ts';
+import { isFetching } from '../../windows.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const carried: Checker = {
@@ -38,7 +38,6 @@ class Carried implements Checking {
   readonly #facts: Fact[] = [];
   /** by key, then by node: when the key became readable */
   readonly #seen = new Map<string, Map<string, number>>();
-  readonly #windows = new FaultWindows();
   /** Clients look for writes until the final reads begin, so this is the last line that tells of them. */
   #watchedUntil = 0;
 
@@ -50,7 +49,6 @@ class Carried implements Checking {
   add(op: Op): void {
     this.#reachability.add(op);
     this.#clock.add(op);
-    this.#windows.add(op);
     for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#facts.push({ key, node, invokedAt, endedAt });
@@ -63,7 +61,7 @@ class Carried implements Checking {
   verdict(): Finding {
     const periods = this.#reachability.periods(0, this.#watchedUntil);
     const { arrivalLimitMs, recoveryLimitMs } = this.#reachability;
-    const windows = this.#windows.all;
+    const windows = this.#reachability.faults.all;
     const violations: Violation[] = [];
     const counts = { arrived: 0, crossed: 0 };
     let isCutToBlame = false;

@@ -6,7 +6,7 @@
  */
 import { EntryResponse } from '../../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { poll } from '../../../plugin.ts';
+import { eventually } from '../../eventually.ts';
 import type { Member } from '../../member.ts';
 import { ask, keyPath, putOf, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
@@ -42,13 +42,7 @@ export const afterRestore: FaultProbe = async (context, member) => {
     },
     recovered: async () => {
       for (const reader of isConcurrent ? context.members : []) {
-        const isThere = async (): Promise<true | null> => (await valuesOn(reader)) === SIBLINGS || null;
-        await poll(isThere, {
-          everyMs: 100,
-          budgetMs: context.reachability.recoveryLimitMs,
-          time: context.clock.stopwatch(context),
-          signal: context.signal,
-        });
+        await eventually(context, async () => (await valuesOn(reader)) === SIBLINGS);
         recorder(
           context,
           reader,

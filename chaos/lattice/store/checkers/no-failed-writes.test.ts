@@ -38,6 +38,18 @@ describe('writes that may not fail', () => {
     expect(violations).toEqual([{ text: 'a write on b failed: 503 no lung', at: 60, node: 'b' }]);
   });
 
+  it('may be refused to another caller, but not to the lab itself', () => {
+    const refused = (more: object) =>
+      call(
+        50,
+        'store.write',
+        { key: 'hot/1/a', value: 'v', ...more },
+        { outcome: 'fail', output: { status: 403 } },
+      );
+    expect(judge(noFailedWrites, [...WRITES, ...refused({ caller: 'nobody' })]).verdict).toBe('pass');
+    expect(judge(noFailedWrites, [...WRITES, ...refused({})]).verdict).toBe('fail');
+  });
+
   it('are no reads', () => {
     const read = call(50, 'store.read', { key: 'k' }, { outcome: 'fail', error: 'no answer' });
     expect(judge(noFailedWrites, [...WRITES, ...read]).verdict).toBe('pass');

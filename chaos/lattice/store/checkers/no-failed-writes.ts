@@ -1,10 +1,9 @@
 /**
  * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
- * judges do not count, nor writes that need other members, nor those of the generator's callers without the right.
+ * judges do not count, nor writes that need other members, nor those of other callers who lack the right.
  */
 import { Calls, judged, unknown } from '../../../plugin.ts';
 import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
-import { HOT_PREFIX } from '../../keys.ts';
 import { writesOf } from '../writes.ts';
 
 export const noFailedWrites: Checker = {
@@ -23,8 +22,8 @@ class NoFailedWrites implements Checking {
   add(op: Op): void {
     const [write] = writesOf(this.#calls.add(op));
     if (write === undefined) return;
-    const { key, node, outcome, call } = write;
-    const refusals = [404, 412, ...(key.startsWith(HOT_PREFIX) ? [401, 403] : [])];
+    const { node, outcome, call } = write;
+    const refusals = [404, 412, ...(call.caller === undefined ? [] : [401, 403])];
     if (outcome === 'ok') this.#succeeded += 1;
     else if (call.w === undefined && !refusals.includes(call.status ?? 0))
       this.#failed.push({

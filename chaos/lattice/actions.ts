@@ -1,16 +1,16 @@
-/** What an operator or an intruder does to the lungs in a scenario, by their verb. */
+/** The workload `actions`: what an operator or an intruder does in a scenario. Other workloads judge the effects. */
 import { z } from 'zod';
-import { endOf, namedBy } from '../../plugin.ts';
-import type { ActionStep, Hold, Step } from '../../plugin.ts';
-import { whyNotOwn } from '../faults/own-cluster.ts';
-import { revokeToken } from '../requests/revoked-token.ts';
-import { rollBack } from '../store/rollback.ts';
-import { intrude } from './probes/intruder.ts';
-import { settle } from './settle.ts';
-import { measureTraffic } from './traffic.ts';
-import type { Member } from '../member.ts';
-import { OBSERVED } from '../observations.ts';
-import type { Context } from '../context.ts';
+import { endOf, namedBy } from '../plugin.ts';
+import type { ActionStep, Hold, Step, Workload } from '../plugin.ts';
+import { contextOf, type Context } from './context.ts';
+import { whyNotOwn } from './faults/own-cluster.ts';
+import { intrude } from './lungs/probes/intruder.ts';
+import { settle } from './lungs/settle.ts';
+import { measureTraffic } from './lungs/traffic.ts';
+import type { Member } from './member.ts';
+import { OBSERVED } from './observations.ts';
+import { revokeToken } from './requests/revoked-token.ts';
+import { rollBack } from './store/rollback.ts';
 
 interface Action {
   readonly fields: z.ZodRawShape;
@@ -23,7 +23,7 @@ interface Action {
 
 const Mode = z.enum(['P2P', 'HTTP']);
 
-export const ACTIONS: Readonly<Record<string, Action>> = {
+const ACTIONS: Readonly<Record<string, Action>> = {
   /** an operator forces a lung on the node, then returns to automatic */
   force: {
     fields: { mode: Mode },
@@ -68,6 +68,30 @@ export const ACTIONS: Readonly<Record<string, Action>> = {
       whyNotOwn({ kind: 'revoke-token' }, cluster) ?? (cluster.bank ? null : 'it needs `setup: bank`'),
     perform: revokeToken,
   },
+};
+
+export const actionsWorkload: Workload = {
+  name: 'actions',
+  actions: ACTIONS,
+  checkers: () => [],
+  open: (lab, schedule) => ({
+    action({ action, nodes, fields }) {
+      const own = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
+      if (own === undefined) return null;
+      const context = contextOf(lab, schedule);
+      const names = context.cluster.nodes.map(({ name }) => name);
+      const missing = nodes.filter((node) => !names.includes(node)).join(', ');
+      const members = context.members.filter(({ node }) => nodes.includes(node.name));
+      return {
+        whyNot:
+          missing === ''
+            ? (own.whyNot?.(context.cluster) ?? null)
+            : `there is no ${missing}; the nodes are ${names.join(', ')}`,
+        perform: async (hold) =>
+          void (await Promise.all(members.map((one) => own.perform(context, one, fields, hold)))),
+      };
+    },
+  }),
 };
 
 function whyNoPorts({ clientOf }: Context['cluster']): string | null {
