@@ -40,6 +40,10 @@ beforeAll(() => {
   // Engines before 27 make their first health check after 30 s, and each `up --wait` would take that long.
   const image = readFileSync(`${cwd}/Dockerfile`, 'utf8');
   writeFileSync(`${cwd}/Dockerfile`, image.replace('\nHEALTHCHECK ', '$&--start-interval=2s '));
+  // They also give a new network another subnet. Nodes would then dial their old addresses, outside of this machine.
+  const compose = readFileSync(`${cwd}/docker-compose.yml`, 'utf8');
+  const subnet = '    ipam: { config: [{ subnet: 10.231.70.0/24 }] }\n';
+  writeFileSync(`${cwd}/docker-compose.yml`, compose.replace('\n  lattice:\n', `$&${subnet}`));
 });
 afterAll(cleanUp);
 
