@@ -9,11 +9,12 @@ export { targetOf } from './compose/open.ts';
 export { readDescription } from './compose/target.ts';
 export { LimitExceededError, NotSteadyError, ScenarioUnsupportedError, type Lab } from './core/lab.ts';
 export type { Run } from './core/run/results.ts';
-export { FILES, newRunId } from './core/run/run-directory.ts';
+export { newRunId } from './core/run/run-directory.ts';
 export type { RunOptions } from './core/run/run.ts';
 export { failedIn } from './core/run/shrink.ts';
-export { standaloneLab } from './core/standalone-lab.ts';
 export type { GateEntry, Target } from './core/target.ts';
+export { performPack } from './pack/commands.ts';
+export { KEY_FILE } from './pack/key.ts';
 export type { Translations } from './report/translation.ts';
 export { runAndReport } from './report/write.ts';
 export type { PluginModule } from './session/subject.ts';
@@ -29,15 +30,15 @@ export { LongText, ShortText, Timestamp, eventType, nodeEventType } from './core
 export type { Op, OpOf } from './core/history/op.ts';
 export { budgetOf, type Claims } from './core/history/properties.ts';
 export { outcomeLane } from './core/lane.ts';
-export type { Action, Clients, FaultWatch, Hold, Injection, Workload } from './core/workload.ts';
+export type { Clients, FaultWatch, Hold, Injection, Workload } from './core/workload.ts';
 
 // Checkers: they read a history, and say whether a claim holds.
-export { judged, sometimes, unknown } from './core/checker.ts';
+export { CheckerSet, judged, sometimes, unknown } from './core/checker.ts';
 export type { Checker, Checking, Condition, Finding, Violation } from './core/checker.ts';
 export { checkersOf } from './core/run/judgement.ts';
 
 // Scenarios: which fault hits which nodes, and when. The nemesis plays them.
-export { Nemesis, type ActiveFault } from './core/nemesis/nemesis.ts';
+export { Nemesis } from './core/nemesis/nemesis.ts';
 export {
   endOf,
   specsOf,
@@ -48,7 +49,7 @@ export {
 } from './core/nemesis/schedule.ts';
 export { readScenarioFile, scenarioOf } from './core/scenario/file.ts';
 export type { Scenario } from './core/scenario/scenario.ts';
-export { scheduled, type PlanContext, type Planned } from './core/scenario/scheduled.ts';
+export { scheduled, type PlanContext, type Planned, type StepBody } from './core/scenario/scheduled.ts';
 export type { TargetSchema } from './core/scenario/target-schema.ts';
 export { drawFaults } from './faults/draw.ts';
 

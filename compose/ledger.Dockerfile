@@ -1,4 +1,4 @@
-# One site of the ledger (compose/ledger.yml). Node runs its TypeScript as it is.
+# The ledger (compose/ledger.yml). Node runs its TypeScript as it is.
 ARG BASE_IMAGE=node:24-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /app
@@ -8,6 +8,6 @@ RUN --mount=type=cache,target=/root/.npm,sharing=locked \
 COPY client client
 COPY ledger ledger
 # A new volume takes the owner of the directory it is mounted on.
-RUN install -d -o 1000 -g 1000 -m 0750 /ledger
+RUN install -d -o 1000 -g 1000 -m 0750 /ledger /ledger/north /ledger/south /ledger/operator
 USER 1000:1000
 ENTRYPOINT ["node", "ledger/main.ts"]

@@ -1,12 +1,12 @@
-# The ledger (ledger/README.md) on five or more replicas: north on the first two, south on the next two.
+# The ledger (ledger/README.md) on five or more replicas. North has two, south the next two, and both the fifth.
 #
 #   docker compose -p aethel-ledger -f docker-compose.yml -f compose/ledger.yml up --build --scale node=5
 #
-# The sites answer at 127.0.0.1:8100 and :8101 (LEDGER_NORTH_PORT, LEDGER_SOUTH_PORT). This prints their token:
+# On 127.0.0.1, north's processes answer at 8100 and 8102, and south's at 8101 and 8103. This prints their token:
 #
-#   docker compose -p aethel-ledger exec north cat /ledger/token
+#   docker compose -p aethel-ledger exec north-1 cat /ledger/north/token
 #
-# Both sites share one volume with both keys. Sites that do not trust each other keep their keys apart.
+# Each site has a volume with its key and its archive, and a token of the nodes that writes only its own keys.
 # Without a registry: run scripts/bootstrap/base-image.sh, and set AETHEL_BASE_IMAGE=aethel/base:24.
 x-ledger: &ledger
   image: aethel/ledger:${AETHEL_TAG:-dev}
@@ -15,51 +15,94 @@ x-ledger: &ledger
   cap_drop: [ALL]
   security_opt: ['no-new-privileges:true']
   init: true
-
-x-site: &site
-  <<: *ledger
-  depends_on:
-    genesis:
-      condition: service_completed_successfully
-    node:
-      condition: service_started
-  volumes:
-    - ledger:/ledger:ro
-    - cluster-key:/run/aethel:ro
-  restart: unless-stopped
-  mem_limit: 512m
   networks: [lattice]
 
+x-process: &process
+  <<: *ledger
+  depends_on:
+    operator:
+      condition: service_completed_successfully
+  restart: unless-stopped
+  mem_limit: 512m
+
+x-north: &north
+  <<: *process
+  command: >-
+    serve --dir /ledger/north --site north --host 0.0.0.0 --lattice-token-file /ledger/north/lattice.token
+    --nodes http://${COMPOSE_PROJECT_NAME}-node-1:8000 http://${COMPOSE_PROJECT_NAME}-node-2:8000
+    http://${COMPOSE_PROJECT_NAME}-node-5:8000
+  volumes: ['north:/ledger/north']
+
+x-south: &south
+  <<: *process
+  command: >-
+    serve --dir /ledger/south --site south --host 0.0.0.0 --lattice-token-file /ledger/south/lattice.token
+    --nodes http://${COMPOSE_PROJECT_NAME}-node-3:8000 http://${COMPOSE_PROJECT_NAME}-node-4:8000
+    http://${COMPOSE_PROJECT_NAME}-node-5:8000
+  volumes: ['south:/ledger/south']
+
 services:
-  # Issues the money at the first start, and changes nothing at later ones.
-  genesis:
+  # Makes the nodes' tokens at the first start.
+  tokens:
+    <<: *ledger
+    image: aethel/node:${AETHEL_TAG:-dev}
+    entrypoint: [sh, -ec]
+    command:
+      - >-
+        umask 077; add() { [ -s /ledger/$$1/lattice.token ] || aethel token add "$$@" > /ledger/$$1/lattice.token; };
+        add north read:ledger/ write:ledger/north/; add south read:ledger/ write:ledger/south/;
+        add operator read:ledger/
+    environment: &tokens
+      AETHEL_API_TOKENS_FILE: /run/aethel/api.tokens
+    depends_on:
+      init:
+        condition: service_completed_successfully
+    healthcheck:
+      disable: true
+    restart: 'no'
+    volumes:
+      ['cluster-key:/run/aethel', 'north:/ledger/north', 'south:/ledger/south', 'operator:/ledger/operator']
+
+  node:
+    environment: *tokens
+    depends_on:
+      tokens:
+        condition: service_completed_successfully
+
+  # Writes the genesis at the first start. `docker compose run --rm operator COMMAND` gives orders and audits.
+  operator:
     <<: *ledger
     build:
       context: .
       dockerfile: compose/ledger.Dockerfile
       args:
         BASE_IMAGE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
-    command: init --dir /ledger --sites north south --accounts ana=100000 bia=100000 caio=100000
-    network_mode: none
+    command: >-
+      init --dir /ledger --lattice-token-file /ledger/operator/lattice.token
+      --accounts ana=100000 bia=100000 caio=100000
+      --sites
+      north=http://${COMPOSE_PROJECT_NAME}-node-1:8000,http://${COMPOSE_PROJECT_NAME}-node-2:8000,http://${COMPOSE_PROJECT_NAME}-node-5:8000
+      south=http://${COMPOSE_PROJECT_NAME}-node-3:8000,http://${COMPOSE_PROJECT_NAME}-node-4:8000,http://${COMPOSE_PROJECT_NAME}-node-5:8000
+    depends_on:
+      node:
+        condition: service_started
     restart: 'no'
-    volumes:
-      - ledger:/ledger
+    volumes: ['north:/ledger/north', 'south:/ledger/south', 'operator:/ledger/operator']
 
-  north:
-    <<: *site
-    command: >-
-      serve --dir /ledger --site north --host 0.0.0.0 --lattice-token-file /run/aethel/api.token
-      --witness http://${COMPOSE_PROJECT_NAME}-node-1:8000 http://${COMPOSE_PROJECT_NAME}-node-2:8000
-    ports:
-      - '127.0.0.1:${LEDGER_NORTH_PORT:-8100}:8100'
-
-  south:
-    <<: *site
-    command: >-
-      serve --dir /ledger --site south --host 0.0.0.0 --lattice-token-file /run/aethel/api.token
-      --witness http://${COMPOSE_PROJECT_NAME}-node-3:8000 http://${COMPOSE_PROJECT_NAME}-node-4:8000
-    ports:
-      - '127.0.0.1:${LEDGER_SOUTH_PORT:-8101}:8100'
+  north-1:
+    <<: *north
+    ports: ['127.0.0.1:${LEDGER_NORTH_1_PORT:-8100}:8100']
+  south-1:
+    <<: *south
+    ports: ['127.0.0.1:${LEDGER_SOUTH_1_PORT:-8101}:8100']
+  north-2:
+    <<: *north
+    ports: ['127.0.0.1:${LEDGER_NORTH_2_PORT:-8102}:8100']
+  south-2:
+    <<: *south
+    ports: ['127.0.0.1:${LEDGER_SOUTH_2_PORT:-8103}:8100']
 
 volumes:
-  ledger:
+  north:
+  south:
+  operator:

@@ -1,10 +1,18 @@
-/** The HTTP API of a site. README.md describes it. Failures are problems as in RFC 9457, and change nothing. */
+/** The HTTP API of a site. README.md describes it. Failures are problems as in RFC 9457. */
 import { hash, timingSafeEqual } from 'node:crypto';
+import { Readable } from 'node:stream';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
 import { z } from 'zod';
-import type { Decision } from './core/books.ts';
-import { isSameTransfer, sum, Transfer } from './core/schema.ts';
+import { lineOf } from './archive.ts';
+import { accountsOf, areConsistent } from './core/balances.ts';
+import { decisionAt, type Book } from './core/book.ts';
+import { Draft } from './core/draft.ts';
+import { deadlineOf, homeOf, isSameTransfer, SignedOrder, Transfer } from './core/schema.ts';
+import { WAITING_MAX } from './core/site.ts';
+import { quorumOf } from './core/state.ts';
+import type { Head } from './keys.ts';
+import { metricsOf } from './metrics.ts';
 import type { Service } from './service.ts';
 
 const PROBLEMS = {
@@ -12,13 +20,30 @@ const PROBLEMS = {
   unauthorized: 401,
   'not-found': 404,
   'id-reused': 409,
+  'order-refused': 409,
+  archived: 410,
   internal: 500,
+  busy: 503,
   starting: 503,
+  paused: 503,
   incomplete: 503,
-  'wrong-genesis': 503,
+  'no-key': 503,
+  forked: 503,
 } as const;
 
+/** A site remembers each id until its deadline. Pix allows a payment 40 s. */
+const DEADLINE_MS_MAX = 60_000;
+const Batch = z.array(Transfer).min(1).max(1_000);
 const Query = z.strictObject({ wait_ms: z.coerce.number().int().min(0).max(30_000).default(5_000) });
+
+class Problem extends Error {
+  readonly title: keyof typeof PROBLEMS;
+
+  constructor(title: Problem['title'], detail: string) {
+    super(detail);
+    this.title = title;
+  }
+}
 
 /** @param token the bearer token of all calls except `/health` */
 export function ledgerApp(
@@ -26,89 +51,203 @@ export function ledgerApp(
   token: string,
   failed: (error: unknown) => void,
 ): express.Express {
-  const { site, books } = service;
+  const { site } = service;
   const expected = hash('sha256', `Bearer ${token}`, 'buffer');
-  const answerOf = (decision: Decision): object => {
-    const { id, from, to, amount, outcome } = decision;
-    return outcome === 'settled'
-      ? { outcome, id, from, to, amount, receipt: service.receiptOf(decision) }
-      : { outcome: 'rejected', reason: outcome, id, from, to, amount };
-  };
+  const [json, metrics] = [express.json({ limit: '512kb' }), metricsOf(service)];
+  const books = (): readonly Book[] => [...site.books.values()];
   const app = express().disable('x-powered-by').disable('etag');
 
   app.get('/health', (_request, response) => {
-    response
-      .status(service.status === 'serving' ? 200 : 503)
-      .json({ site: site.name, status: service.status, reason: service.refusal?.reason });
+    const { status } = service;
+    response.status(status.status === 'serving' ? 200 : 503).json({ site: site.name, ...status });
   });
 
   app.use((request, response, next) => {
-    const { refusal } = service;
-    if (!timingSafeEqual(hash('sha256', request.headers.authorization ?? '', 'buffer'), expected))
-      sendProblem(
-        response.set('WWW-Authenticate', 'Bearer'),
-        'unauthorized',
-        'Send the token of the ledger.',
-      );
-    else if (refusal !== null) sendProblem(response, refusal.status, refusal.reason);
-    else next();
+    if (timingSafeEqual(hash('sha256', request.headers.authorization ?? '', 'buffer'), expected))
+      return next();
+    response.set('WWW-Authenticate', 'Bearer');
+    throw new Problem('unauthorized', 'Send the token of the ledger.');
   });
 
-  app.post('/transfers', express.json({ limit: '1kb' }), async (request, response) => {
-    const transfer = Transfer.parse(request.body);
-    const { wait_ms: waitMs } = Query.parse(request.query);
-    const problem = books.problemOfTransfer(transfer);
-    if (problem !== null) return sendProblem(response, 'bad-request', problem);
-    const decision = await service.submit(transfer, waitMs);
-    if (decision === null) response.status(202).json({ outcome: 'pending', ...transfer });
-    else if (isSameTransfer(decision, transfer)) response.json(answerOf(decision));
-    else sendProblem(response, 'id-reused', `${transfer.id} is the id of a transfer with other content.`);
+  app.post('/transfers', json, async (request, response) => {
+    const isBatch = Array.isArray(request.body);
+    const transfers = isBatch ? Batch.parse(request.body) : [Transfer.parse(request.body)];
+    const answers = await decide(service, transfers, Query.parse(request.query).wait_ms);
+    response.status(answers.some(({ outcome }) => outcome === 'pending') ? 202 : 200);
+    response.json(isBatch ? { transfers: answers } : unlessProblem(answers[0]));
   });
 
-  app.get('/transfers/:id', (request, response) => {
-    const decision = books.decisionOf(request.params.id);
-    if (decision !== undefined) response.json(answerOf(decision));
-    else sendProblem(response, 'not-found', 'This site knows no outcome of this id. It may still get one.');
+  app.get('/transfers/:id', ({ params }, response) => {
+    const id = Transfer.shape.id.parse(params.id);
+    requireHome(service, id);
+    const answer = answerOf(service, bookOf(service), { id });
+    if (answer.outcome !== 'pending') return void response.json(unlessProblem(answer));
+    throw new Problem('not-found', 'This process knows no outcome of this id. Submit it to get one.');
   });
+
+  app.get('/sites', (_request, response) => void response.json(sitesOf(service)));
 
   app.get('/accounts', (_request, response) => {
-    const sites = books.sites.map((name) => ({
-      name,
-      sequence: books.headOf(name).sequence,
-      frozen: name === site.name ? service.status !== 'serving' : !site.isReachable(name),
-      violation: site.replica.violations.get(name) ?? null,
-    }));
-    const accounts = books.accounts.map((name) => {
-      const shares = Object.fromEntries(books.sites.map((at) => [at, books.shareOf(at, name)]));
-      const inTransit = sum(books.sites.map((at) => books.inTransitTo(at, name)));
-      return { name, balance: sum(Object.values(shares)) + inTransit, shares, in_transit: inTransit };
-    });
-    response.json({ site: site.name, status: service.status, sites, accounts });
+    bookOf(service);
+    response.json({ ...sitesOf(service), accounts: accountsOf(books()) });
   });
 
-  app.use((_request, response) => {
-    sendProblem(
-      response,
-      'not-found',
-      'The calls are POST /transfers, GET /transfers/ID, /accounts and /health.',
-    );
+  app.get('/accounts/:name', ({ params: { name } }, response) => {
+    bookOf(service);
+    if (!hasAccount(service, name)) throw new Problem('not-found', 'There is no such account.');
+    response.json({ ...accountsOf(books(), [name])[0], is_consistent: areConsistent(books()) });
+  });
+
+  app.post('/orders', json, async (request, response) => {
+    const isDone = await obey(service, SignedOrder.parse(request.body), Query.parse(request.query).wait_ms);
+    response.status(isDone ? 200 : 202).json({ outcome: isDone ? 'done' : 'pending' });
+  });
+
+  app.get('/export', (_request, response) => {
+    const { state, entries } = bookOf(service);
+    const head: Head = { site: site.name, ...state.head, time: Date.now() };
+    response
+      .type('application/jsonl')
+      .write(`${JSON.stringify(service.sign('head', JSON.stringify(head), state))}\n`);
+    Readable.from([...entries])
+      .map(lineOf)
+      .pipe(response);
+  });
+
+  app.get('/metrics', async (_request, response) => void response.type('text/plain').send(await metrics()));
+
+  app.use(() => {
+    throw new Problem('not-found', 'There is no such call. ledger/README.md lists them.');
   });
 
   app.use((error: unknown, _request: Request, response: Response, _next: NextFunction) => {
-    if (error instanceof z.ZodError) return sendProblem(response, 'bad-request', z.prettifyError(error));
-    // Express marks errors of the request with a status.
-    if (error instanceof Error && 'status' in error && Number(error.status) < 500)
-      return sendProblem(response, 'bad-request', error.message);
-    failed(error);
-    sendProblem(response, 'internal', 'The outcome is unknown. Repeat the request.');
+    const { title, message: detail } = problemOf(error);
+    if (title === 'internal') failed(error);
+    const status = PROBLEMS[title];
+    response.status(status).type('application/problem+json');
+    response.json({ type: `urn:aethel:ledger:${title}`, title, status, detail });
   });
   return app;
 }
 
-function sendProblem(response: Response, title: keyof typeof PROBLEMS, detail: string): void {
-  const status = PROBLEMS[title];
-  response
-    .status(status)
-    .type('application/problem+json')
-    .json({ type: `urn:aethel:ledger:${title}`, title, status, detail });
+async function decide(service: Service, transfers: readonly Transfer[], waitMs: number) {
+  const { site } = service;
+  bookOf(service);
+  for (const { id, from, to } of transfers) {
+    requireHome(service, id);
+    if (deadlineOf(id) > Date.now() + DEADLINE_MS_MAX)
+      throw new Problem(
+        'bad-request',
+        `${id}: the deadline is more than ${DEADLINE_MS_MAX / 1_000} s ahead.`,
+      );
+    const unknown = [from, to].find((name) => !hasAccount(service, name));
+    if (unknown !== undefined) throw new Problem('bad-request', `${id}: there is no account ${unknown}.`);
+    if (from === to) throw new Problem('bad-request', `${id}: from and to are the same account.`);
+  }
+  if (site.waiting + transfers.length > WAITING_MAX)
+    throw new Problem('busy', 'Too many transfers are waiting.');
+  let decided = 0;
+  await service.submit({ type: 'submit', transfers }, waitMs, () => {
+    while (decided < transfers.length && site.book?.isUsed(transfers[decided]?.id ?? '')) decided += 1;
+    return decided === transfers.length;
+  });
+  const book = bookOf(service);
+  return transfers.map((transfer) => answerOf(service, book, transfer));
+}
+
+/** @param asked an id, or the transfer that a payer has sent under it */
+function answerOf(service: Service, book: Book, asked: Transfer | Pick<Transfer, 'id'>) {
+  const place = book.placeOf(asked.id);
+  if (place === undefined)
+    return { outcome: book.isUsed(asked.id) ? 'archived' : 'pending', ...asked } as const;
+  const { type: _, outcome, ...transfer } = decisionAt(place.entry.sealed, place.index);
+  if ('amount' in asked && !isSameTransfer(asked, transfer))
+    return { outcome: 'id-reused', ...asked } as const;
+  return {
+    ...(outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const)),
+    ...transfer,
+    final_at: new Date(place.entry.time).toISOString(),
+    receipt: service.receiptOf(place, book.state),
+  };
+}
+
+function unlessProblem(answer?: ReturnType<typeof answerOf>): object | undefined {
+  if (answer?.outcome === 'id-reused')
+    throw new Problem('id-reused', `${answer.id} is the id of another transfer.`);
+  if (answer?.outcome !== 'archived') return answer;
+  throw new Problem('archived', `${answer.id} cannot settle any more. \`ledger find\` tells whether it has.`);
+}
+
+/** It needs no started site, or a lost one could not be recovered. @returns false while the order is pending */
+async function obey(service: Service, signed: SignedOrder, waitMs: number): Promise<boolean> {
+  const { site, keys } = service;
+  const { order, signature } = signed;
+  const refuse = (why: string): never => {
+    throw new Problem('order-refused', `Order ${order.number} was not carried out now: ${why}.`);
+  };
+  if (!keys.isOfOperator(signed))
+    throw new Problem('unauthorized', "The order lacks the operator's signature.");
+  const isDone = (): boolean => site.book?.state.lastOrder === signature;
+  if (isDone()) return true;
+  if (order.type === 'configure' || order.type === 'recover') {
+    const { witnesses, public_key: key } = order;
+    if (!service.hasKey(key)) refuse('this process has no file with the new key');
+    if (witnesses.length - (await service.countUnknown(witnesses)) < quorumOf(witnesses.length))
+      refuse('this process reaches too few of the new witnesses; see its --nodes');
+  }
+  if (order.type === 'issue' && !hasAccount(service, order.account))
+    refuse(`there is no account ${order.account}`);
+  const problem = new Draft(site.book ?? bookOf(service), Date.now()).add({ type: 'order', ...signed });
+  if (problem !== null && !isDone()) refuse(problem);
+  const isTaken = (): boolean => (site.book?.state.orders ?? 0) >= order.number;
+  await service.submit({ type: 'order', order: signed }, waitMs, isTaken);
+  return isDone() || (isTaken() && refuse('another order has its number, or has followed it'));
+}
+
+function sitesOf({ site, keys, status }: Service) {
+  const sites = Array.from(site.books, ([name, { state }]) => ({
+    name,
+    ...state.head,
+    orders: state.orders,
+    public_key: state.key,
+    witnesses: state.witnesses,
+    frozen: !site.isReachable(name),
+    trouble: site.troubles.get(name) ?? null,
+  }));
+  return {
+    ledger: keys.genesisHash,
+    site: site.name,
+    ...status,
+    is_consistent: areConsistent([...site.books.values()]),
+    sites,
+  };
+}
+
+/** Our book, if it lacks no payment from before the start and can sign. A site that is only paused has one. */
+function bookOf(service: Service): Book {
+  const { book, hasStarted } = service.site;
+  const { status } = service;
+  if (book !== undefined && hasStarted && status.status !== 'forked' && service.hasKey(book.state.key))
+    return book;
+  throw status.status === 'serving'
+    ? new Error('a serving site has a book')
+    : new Problem(status.status, status.reason);
+}
+
+function requireHome({ site }: Service, id: string): void {
+  if (homeOf(id) !== site.name)
+    throw new Problem('bad-request', `${id}: ${site.name} decides only ids with its name.`);
+}
+
+function hasAccount({ site }: Service, name: string): boolean {
+  return [...site.books.values()].some(({ shares }) => shares.has(name));
+}
+
+function problemOf(error: unknown): Problem {
+  if (error instanceof Problem) return error;
+  if (error instanceof z.ZodError) return new Problem('bad-request', z.prettifyError(error).slice(0, 1_000));
+  // Express marks errors of the request with a status.
+  if (error instanceof Error && 'status' in error && Number(error.status) < 500)
+    return new Problem('bad-request', error.message);
+  return new Problem('internal', 'The outcome is unknown. Repeat the request.');
 }

@@ -1,119 +1,170 @@
-import { generateKeyPairSync } from 'node:crypto';
 import { audit } from './audit.ts';
-import { OPERATIONS_MAX } from './core/schema.ts';
-import type { Operation } from './core/schema.ts';
-import { Keys } from './keys.ts';
+import type { Entry, Operation } from './core/schema.ts';
+import { newKey } from './directory.ts';
+import { Keys, publicKeyOf, type Receipt } from './keys.ts';
+import { pathOf, treeOf } from './merkle.ts';
 
-const pairs = { north: generateKeyPairSync('ed25519'), south: generateKeyPairSync('ed25519') };
-const genesis = {
-  sites: Object.entries(pairs).map(([name, pair]) => ({
+type SiteName = 'north' | 'south';
+
+const TIME = 1_800_000_000_000;
+const PRIVATE = { north: newKey(), south: newKey(), operator: newKey(), stranger: newKey() };
+const keys = new Keys({
+  version: 2,
+  operator_key: publicKeyOf(PRIVATE.operator),
+  checkpoint_every: 1_000,
+  sites: (['north', 'south'] as const).map((name) => ({
     name,
-    public_key: pair.publicKey.export({ format: 'jwk' }).x ?? '',
+    public_key: publicKeyOf(PRIVATE[name]),
+    witnesses: ['a', 'b', 'c'],
   })),
   accounts: ['ana', 'bia'].map((name) => ({ name, shares: [100, 100] })),
-};
-const keys = new Keys(genesis);
+});
 
-const pay = (id: string, amount: number) =>
-  ({ type: 'transfer', id, from: 'ana', to: 'bia', amount, outcome: 'settled' }) as const;
-const exchange = (type: 'request' | 'grant' | 'credit', amount = 50, number = 1): Operation => ({
+const paid = (name: string, amount: number, id = `north.1800000030.${name}`): Operation => ({
+  type: 'transfer',
+  id,
+  from: 'ana',
+  to: 'bia',
+  amount,
+  outcome: 'settled',
+});
+const exchange = (type: 'request' | 'grant' | 'credit', peer: string, amount: number): Operation => ({
   type,
-  peer: type === 'grant' ? 'north' : 'south',
-  number,
+  peer,
+  number: 1,
   account: 'ana',
   amount,
 });
-const GRANTED = chain('south', [exchange('grant')]);
+const issue = (signer: keyof typeof PRIVATE): Operation => ({
+  type: 'order',
+  ...keys.signOrder({ type: 'issue', site: 'north', number: 1, account: 'ana', amount: 5 }, PRIVATE[signer]),
+});
+const NORTH = chain('north', [
+  [exchange('request', 'south', 50)],
+  [exchange('credit', 'south', 50), paid('1', 150)],
+  [issue('operator')],
+]);
+const SOUTH = chain('south', [[exchange('grant', 'north', 50)]]);
 
-it('accepts a payment from a share that another site has granted', () => {
-  const north = chain('north', [exchange('request')], [exchange('credit'), pay('north.1', 150)]);
-  expect(audit(genesis, [...north, ...GRANTED], [])).toMatchObject({
-    entries: 3,
-    settled: 1,
-    violations: [],
-  });
+it('finds whole chains sound, also if an archive repeats some entries, and gives the balances', () => {
+  const { violations, settled, accounts } = audited([...NORTH.slice(0, 2), ...NORTH, ...SOUTH]);
+  expect([violations, settled, accounts.map(({ balance }) => balance)]).toEqual([[], 1, [55, 350]]);
 });
 
-it.each([
-  ['overdraft', 'an overdraft', [pay('north.2', 41)]],
-  ['overdraft', 'an overdraft within one entry', [pay('north.2', 40), pay('north.3', 1)]],
-  ['repeated-id', 'a repeated id', [pay('north.1', 1)]],
-  ['repeated-id', 'an id twice in one entry', [pay('north.2', 1), pay('north.2', 1)]],
-  ['invalid', 'an id of another site', [pay('south.1', 1)]],
-  ['invalid', 'a credit applied twice', [exchange('credit'), exchange('credit')]],
-  ['invalid', 'a credit above its grant', [exchange('credit', 51)]],
-  ['early', 'a credit without a grant', [exchange('credit'), exchange('credit', 50, 2)]],
-])('finds %s: %s', (kind, _what, operations) => {
-  const north = chain('north', [pay('north.1', 60), exchange('request')], operations, [pay('north.9', 999)]);
-  expect(audit(genesis, [...north, ...GRANTED], []).violations).toMatchObject([
-    { kind, site: 'north', sequence: 2 },
+it.each<[string, readonly (readonly Operation[])[]]>([
+  ['overdraws ana', [[paid('1', 60)], [paid('2', 41)]]],
+  ['was decided before', [[paid('1', 1)], [paid('1', 1)]]],
+  ['was decided before', [[paid('1', 1), paid('1', 1)]]],
+  ['belongs to another site', [[paid('', 1, 'south.1800000030.1')]]],
+  ['settles after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
+  ['answers no request', [[exchange('credit', 'south', 50)]]],
+  ['differs from its credit', [[exchange('request', 'south', 50), exchange('credit', 'south', 51)]]],
+  ['is no signed entry', [[issue('north')]]],
+  ['the next order has the number 2', [[issue('operator')], [issue('operator')]]],
+])('says that an entry %s', (violation, entries) => {
+  expect(audited([...chain('north', entries), ...SOUTH]).violations).toEqual([
+    expect.stringContaining(violation),
   ]);
 });
 
-describe('a chain', () => {
-  const honest = chain('north', [], [pay('north.1', 100)], []);
-  const other = chain('north', [], [pay('north.2', 100)], []);
-  const forged = {
-    ...honest[1],
+it('accepts a credit without its grant only if the export of the donor is older', () => {
+  expect(audited(NORTH).violations).toEqual(['grant 1 of south to north was credited, but never made']);
+  expect(audited(NORTH, { time: TIME }).accounts.map(({ balance }) => balance)).toEqual([55, 350]);
+});
+
+it.each<[string, readonly Entry[]]>([
+  ['ends at entry 2, but the site has signed for entry 3', NORTH.slice(0, 2)],
+  ['entry 1 is missing', NORTH.slice(1)],
+  ['two different entries 1', [...chain('north', [[paid('2', 1)]]), ...NORTH]],
+  ['lacks the signature of its site', chain('north', [[paid('2', 1)]], 'stranger')],
+])('says of an export that %s', (violation, entries) => {
+  expect(audited([...entries, ...SOUTH], { whole: [...NORTH, ...SOUTH] }).violations).toEqual([
+    expect.stringContaining(violation),
+  ]);
+});
+
+it('needs a signed head of every site, and compares receipts', () => {
+  expect(audit(keys, { heads: [], linesOf: () => [], receipts: [] }).violations).toHaveLength(2);
+  const other = chain('north', [[paid('2', 1)]]).flatMap(
+    (entry) => keys.openReceipt(receiptOf(entry, 'north')) ?? [],
+  );
+  expect(audited([...NORTH, ...SOUTH], { receipts: other }).violations).toEqual([
+    expect.stringContaining('two different'),
+  ]);
+});
+
+it('takes a receipt only from the site that decides its id, and not a proposal for one', () => {
+  const [own, foreign] = [chain('north', [[paid('1', 1)]])[0], chain('south', [[paid('1', 1)]])[0]] as [
+    Entry,
+    Entry,
+  ];
+  const good = receiptOf(own, 'north');
+  const configure = {
+    type: 'configure',
     site: 'north',
-    sequence: 2,
-    values: [{ ...honest[1]?.values[0], signature: '' }],
+    number: 1,
+    public_key: publicKeyOf(PRIVATE.stranger),
+    witnesses: ['a', 'b', 'c'],
   };
-
-  it.each([
-    ['two entries with one number', [...honest, ...other], 'fork', 2],
-    ['a successor of another entry', [...honest.slice(0, 2), ...other.slice(2)], 'fork', 3],
-    ['a missing entry', honest.toSpliced(1, 1), 'invalid', 2],
-    ['a wrong signature', honest.toSpliced(1, 1, forged as never), 'invalid', 2],
-  ])('may not have %s', (_what, slots, kind, sequence) => {
-    expect(audit(genesis, slots, []).violations).toMatchObject([{ kind, sequence }]);
+  const byNewKey = (by: 'operator' | 'stranger', site = 'north'): Receipt => ({
+    ...receiptOf(own, 'stranger'),
+    authority: keys.signOrder({ ...configure, site }, PRIVATE[by]),
   });
-
-  it('is replayed beyond a rival without a successor', () => {
-    expect(audit(genesis, [...other.slice(0, 2), ...honest], [])).toMatchObject({
-      entries: 3,
-      violations: [{ kind: 'fork', sequence: 2 }],
-    });
-  });
-
-  it('that was rewritten is exposed by a receipt', () => {
-    const { id, from, to, amount } = pay('north.1', 100);
-    const entry = keys.openEntry(honest[1]?.values[0], 'north', 2)?.hash ?? '';
-    const receipt = { signer: 'north', transfer: { id, from, to, amount }, sequence: 2, entry };
-    expect(audit(genesis, honest, [receipt]).violations).toEqual([]);
-    expect(audit(genesis, other, [receipt]).violations).toMatchObject([{ kind: 'fork', sequence: 2 }]);
-    expect(audit(genesis, other, [{ ...receipt, signer: 'south' }]).violations).toMatchObject([
-      { kind: 'invalid' },
-    ]);
-  });
+  expect([good, byNewKey('operator')].map((one) => keys.openReceipt(one)?.time)).toEqual([TIME, TIME]);
+  const forged = [
+    receiptOf(own, 'south'),
+    receiptOf(foreign, 'south'),
+    byNewKey('stranger'),
+    byNewKey('operator', 'south'),
+    { ...good, signature: own.sealed.signature },
+    { ...good, operation: JSON.stringify(paid('1', 9)) },
+  ];
+  expect(forged.map((one) => keys.openReceipt(one))).toEqual(forged.map(() => null));
 });
 
-it('the largest entry fits into a value of the lattice', () => {
-  const [name, id] = ['a'.repeat(32), `${'s'.repeat(20)}.${'n'.repeat(64)}`];
-  const largest = {
-    ...pay(id, Number.MAX_SAFE_INTEGER),
-    from: name,
-    to: name,
-    outcome: 'funds-unreachable',
-  } as const;
-  const body = {
-    site: 's'.repeat(20),
-    sequence: 1e12,
-    previous: keys.genesisHash,
-    operations: Array(OPERATIONS_MAX).fill(largest),
-  };
-  expect(JSON.stringify(keys.sign('entry', body, pairs.north.privateKey)).length).toBeLessThan(65_536);
-});
-
-function chain(site: keyof typeof pairs, ...entries: readonly Operation[][]) {
+function chain(
+  site: SiteName,
+  entries: readonly (readonly Operation[])[],
+  signer: keyof typeof PRIVATE = site,
+): readonly Entry[] {
   let previous = keys.genesisHash;
   return entries.map((operations, i) => {
-    const signed = keys.sign(
-      'entry',
-      { site, sequence: i + 1, previous, operations },
-      pairs[site].privateKey,
-    );
-    previous = keys.openEntry(signed, site, i + 1)?.hash ?? '';
-    return { site, sequence: i + 1, values: [signed] };
+    const body = {
+      site,
+      sequence: i + 1,
+      previous,
+      time: TIME,
+      key: publicKeyOf(PRIVATE[signer]),
+      operations,
+    };
+    const entry = keys.seal(body, PRIVATE[signer]);
+    previous = entry.hash;
+    return entry;
   });
+}
+
+function receiptOf({ sealed: { header, operations } }: Entry, signer: keyof typeof PRIVATE): Receipt {
+  const signature = keys.sign('receipt', header, PRIVATE[signer]);
+  return {
+    payload: header,
+    signature,
+    operation: operations[0] ?? '',
+    index: 0,
+    path: pathOf(treeOf(operations), 0),
+  };
+}
+
+/** @param options.whole the entries that the heads name */
+function audited(
+  entries: readonly Entry[],
+  options: { whole?: readonly Entry[]; time?: number } & Partial<Parameters<typeof audit>[1]> = {},
+) {
+  const { whole = entries, time = TIME + 60_000, receipts = [] } = options;
+  const heads = ['north', 'south'].map((site) => {
+    const { sequence = 0, hash = '' } = whole.findLast((one) => one.site === site) ?? {};
+    return { site, sequence, hash, time };
+  });
+  const linesOf = (site: string) =>
+    entries.filter((one) => one.site === site).map(({ sealed }) => JSON.stringify(sealed));
+  return audit(keys, { heads, linesOf, receipts });
 }

@@ -1,95 +1,100 @@
-/** Replays an export of the ledger offline, with the rules that the sites apply to each other. */
-import { z } from 'zod';
-import { Books } from './core/books.ts';
-import { Replica, type Violation } from './core/replica.ts';
-import { homeOf, isSameTransfer } from './core/schema.ts';
-import type { Entry, Genesis, ReceiptBody } from './core/schema.ts';
-import { Keys } from './keys.ts';
+/** Replays all chains offline with the sites' own rules, and checks what no single chain shows. */
+import { accountsOf, type Account } from './core/balances.ts';
+import { beginnings, Book } from './core/book.ts';
+import type { Entry, Exchange } from './core/schema.ts';
+import { jsonIn, type Head, type Keys, type Proven } from './keys.ts';
 
-/** One line of an export: the values of one slot. */
-export const Slot = z.object({
-  site: z.string(),
-  sequence: z.int().min(1),
-  values: z.array(z.unknown()).min(1).readonly(),
-});
+export interface Sources {
+  /** the signed end of each chain */
+  readonly heads: readonly Head[];
+  /** the stored entries of a site as JSON text, oldest first. Some may come twice */
+  readonly linesOf: (site: string) => Iterable<string>;
+  /** the chains must have each of them */
+  readonly receipts: readonly Proven[];
+}
 
 export interface Audit {
-  readonly books: Books;
   readonly entries: number;
   readonly settled: number;
   readonly rejected: number;
-  /** forks, entries at which a chain breaks the rules, and receipts that the export contradicts; empty: it is sound */
-  readonly violations: readonly Violation[];
+  readonly accounts: readonly Account[];
+  /** empty: it is sound */
+  readonly violations: readonly string[];
 }
 
-/** @param receipts with valid signatures; the export must have each of them */
-export function audit(
-  genesis: Genesis,
-  slots: Iterable<z.infer<typeof Slot>>,
-  receipts: readonly ReceiptBody[],
-): Audit {
-  const keys = new Keys(genesis);
-  const books = new Books(genesis, keys.genesisHash);
-  const replica = new Replica(books);
-  const flaws: Violation[] = [];
-  const chains = Map.groupBy(slots, ({ site }) => site);
-  for (const [site, unordered] of chains) {
-    const bySequence = Map.groupBy(unordered, ({ sequence }) => sequence);
-    const entriesAt = (sequence: number): readonly Entry[] =>
-      (bySequence.get(sequence) ?? []).flatMap(({ values }) =>
-        values.flatMap((value) => keys.openEntry(value, site, sequence) ?? []),
-      );
-    for (let sequence = 1; sequence <= bySequence.size; sequence += 1) {
-      const rivals = entriesAt(sequence);
-      const [entry] = rivals;
-      const isFork = rivals.some(({ hash }) => hash !== entry?.hash);
-      if (entry === undefined) {
-        const detail = bySequence.has(sequence)
-          ? 'it lacks the signature of its site'
-          : 'it is missing, but later entries exist';
-        flaws.push({ site, sequence, kind: 'invalid', detail });
-        break;
-      }
-      if (isFork)
-        flaws.push({
-          site,
-          sequence,
-          kind: 'fork',
-          detail: 'the site has signed different entries with this number',
-        });
-      // As at a site, the replay goes on with the rival that a successor names.
-      const named = isFork
-        ? new Set(entriesAt(sequence + 1).map(({ previous }) => previous))
-        : new Set([entry.hash]);
-      const final = named.size === 1 ? rivals.find(({ hash }) => named.has(hash)) : undefined;
-      if (final === undefined) break;
-      replica.confirm(final);
+/** A site may learn of a grant this much before another process of the donor does. A guess. */
+const LAG_MS = 5_000;
+
+/** @param visit gets each entry that keeps the rules */
+export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => void = () => {}): Audit {
+  const { genesis, genesisHash } = keys;
+  const violations: string[] = [];
+  const counts = { entries: 0, settled: 0, rejected: 0 };
+  const books: Book[] = [];
+  /** by requester, donor and number: a grant or a credit whose other half has not come yet */
+  const unmatched = new Map<string, Exchange & { readonly time: number }>();
+  const note = (entry: Entry): void => {
+    const { site, time } = entry;
+    counts.entries += 1;
+    for (const one of entry.operations) {
+      if (one.type === 'transfer') counts[one.outcome === 'settled' ? 'settled' : 'rejected'] += 1;
+      if (one.type !== 'grant' && one.type !== 'credit') continue;
+      const [giver, taker] = one.type === 'grant' ? [site, one.peer] : [one.peer, site];
+      const name = `grant ${one.number} of ${giver} to ${taker}`;
+      const half = unmatched.get(name);
+      if (half === undefined) unmatched.set(name, { ...one, time });
+      else if (unmatched.delete(name) && (half.account !== one.account || half.amount !== one.amount))
+        violations.push(`${name} differs from its credit`);
     }
+    visit(entry);
+  };
+  // The first chain may add sites.
+  for (let next; (next = beginnings(genesis, genesisHash, books[0]?.state)[books.length]);) {
+    const book = new Book(genesis, next, true);
+    books.push(book);
+    const problem = replay(keys, book, sources, note);
+    if (problem !== null) violations.push(`${book.state.site}: ${problem}`);
   }
-  const applied = replica.advance();
-  const outcomes = applied.flatMap(({ decisions }) => decisions.map(({ outcome }) => outcome));
-  const settled = outcomes.filter((outcome) => outcome === 'settled').length;
-  // A chain may wait only because the chain that it answers has ended at a violation.
-  const broken = [...replica.violations.values(), ...flaws].toSorted((a, b) => a.sequence - b.sequence);
-  const violations = [
-    ...(broken.length > 0 ? broken : replica.waiting.values()),
-    ...receipts.flatMap((one) => contradiction(books, one)),
-  ];
-  return { books, entries: applied.length, settled, rejected: outcomes.length - settled, violations };
+  for (const [name, { type, peer, time, account, amount }] of violations.length > 0 ? [] : unmatched) {
+    const [head, donor] = [
+      sources.heads.find(({ site }) => site === peer),
+      books.find(({ state }) => state.site === peer),
+    ];
+    if (type !== 'credit') continue;
+    if (head === undefined || time < head.time - LAG_MS)
+      violations.push(`${name} was credited, but never made`);
+    // The donor's export is older than this grant.
+    else donor?.shares.set(account, (donor.shares.get(account) ?? 0) - amount);
+  }
+  return { ...counts, accounts: accountsOf(books), violations };
 }
 
-function contradiction(
-  books: Books,
-  { signer, transfer, sequence, entry }: ReceiptBody,
-): readonly Violation[] {
-  const decision = books.decisionOf(transfer.id);
-  if (decision?.hash === entry && decision.outcome === 'settled' && isSameTransfer(decision, transfer))
-    return [];
-  const site = homeOf(transfer.id);
-  const claim = `${signer} signed a receipt for ${transfer.id}`;
-  // Another site's signature proves nothing against this chain.
-  const kind = signer === site ? 'fork' : 'invalid';
-  return books.headOf(site).sequence < sequence
-    ? [{ site, sequence, kind: 'invalid', detail: `${claim}, but the replay ends before this entry` }]
-    : [{ site, sequence, kind, detail: `${claim}, but this entry does not settle it` }];
+/** Stops at the signed head, so the balances are those of that moment. @returns the first problem */
+function replay(keys: Keys, book: Book, sources: Sources, visit: (entry: Entry) => void): string | null {
+  const { site } = book.state;
+  const heads = sources.heads.filter((one) => one.site === site);
+  if (heads.length === 0) return 'there is no export with a signed head, so entries may be missing';
+  const signed = [...heads, ...sources.receipts.filter((one) => one.site === site)];
+  const end = Math.max(...heads.map(({ sequence }) => sequence));
+  for (const line of sources.linesOf(site)) {
+    const next = book.state.head.sequence + 1;
+    if (next > end) break;
+    if (line.trim() === '') continue;
+    const entry = keys.openEntry(jsonIn(line), site);
+    if (entry === null) return `a line after entry ${next - 1} is no signed entry`;
+    const { sequence, hash } = entry;
+    if (sequence > next) return `entry ${next} is missing; is it in an archive that you have not named?`;
+    const known = [...signed, ...(sequence < next ? book.entries : [])];
+    if (known.some((one) => one.sequence === sequence && one.hash !== hash))
+      return `it has signed two different entries ${sequence}`;
+    if (sequence < next) continue;
+    const problem = book.apply(entry);
+    if (problem !== null) return `entry ${sequence}: ${problem}`;
+    visit(entry);
+  }
+  const last = Math.max(...signed.map(({ sequence }) => sequence));
+  const { sequence } = book.state.head;
+  return sequence < last
+    ? `the chain ends at entry ${sequence}, but the site has signed for entry ${last}`
+    : null;
 }

@@ -1,221 +1,246 @@
 /**
- * The chains in the lattice. Entry n of a site is the value of `ledger/<ledger>/<site>/<n>`, and is never overwritten.
+ * The ledger's keys in the lattice. A site writes only under `ledger/<site>/<ledger>/`:
  *
- * The lattice has no consensus: two nodes may accept different values for one key, and then keep both. So each site has
- * fixed nodes, its witnesses, and an entry is final once every witness has shown it as the only value. A rival can
- * become final only if all witnesses forget the first entry. `w=all` is not enough, since a node acknowledges both
- * rivals. model/ledger.pml checks this rule.
+ *     register/<epoch>/<peer id>               an acceptor; it is written only at that witness
+ *     entry/<sequence>                         a final entry
+ *     checkpoint/<epoch>/<sequence>/<part>     the signed state after that entry
+ *
+ * All methods throw LatticeError if the nodes fail.
  */
-import { setTimeout as pause } from 'node:timers/promises';
-import { LatticeClient, LatticeError, type Json, type Sibling } from '../client/index.ts';
-import type { Entry } from './core/schema.ts';
-import type { Input } from './core/site.ts';
-import type { Keys, Signed } from './keys.ts';
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
+import { LatticeError, type Json, type LatticeClient, type Sibling } from '../client/index.ts';
+import { Book, type Kept } from './core/book.ts';
+import type { Call, Reading, Register } from './core/proposer.ts';
+import { isRecovery, type Entry } from './core/schema.ts';
+import { oldestOf, quorumOf, type State } from './core/state.ts';
+import { jsonIn, type Keys, type Statement } from './keys.ts';
+import type { Nodes } from './nodes.ts';
 
-export interface ChainsOptions {
-  /** base URLs, each of one node. A load balancer is no witness */
-  readonly witnesses: readonly string[];
-  /** the lattice's API token */
-  readonly token?: string;
-}
+/** Entries of one read. It bounds the memory and the time of one step. */
+export const PAGE = 50;
+/** Escaping may double them, and a value has 64 KiB. */
+const PART_CHARACTERS = 30_000;
+const DELETES_MAX = 500;
 
-/** `missing`: the entry at which the read ended, if a later entry or the heartbeat shows that it was written. */
-type Read = Extract<Input, { type: 'read' }> & { readonly missing?: number };
+const Ballot = z.string().regex(/^\d{16}\.\d{16}$/);
+const Stored = z.object({ promised: Ballot, ballot: Ballot.optional(), entry: z.unknown().optional() });
 
-const ROOT = 'ledger/';
-/** Sorts after all entries, so one listing returns both. Its value is the sequence of a final entry. */
-const HEARTBEAT = 'heartbeat';
-const SEQUENCE_DIGITS = 12;
-export const SEQUENCE_MAX = 10 ** SEQUENCE_DIGITS - 1;
-/** One read takes this many slots at most, which bounds the memory of a start. */
-const SLOTS_PER_READ = 200;
-/** One page of keys. */
-export const SLOTS_PER_SCAN = 1_000;
-const PAUSE_MS = { first: 4, most: 250 };
-/** A node that was restored lacks our last write, and must answer all the same: so there is no session. */
-const CLIENT = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
+type Found = { readonly value: Json; readonly siblings: readonly Sibling[] };
 
 export class Chains {
   readonly #keys: Keys;
-  readonly #witnesses: readonly LatticeClient[];
-  /** asks any of them */
-  readonly #any: LatticeClient;
-  /** the same with the client's usual time limits */
-  readonly #patient: LatticeClient;
+  readonly #nodes: Nodes;
+  /** the one that we write */
+  readonly #site: string;
 
-  constructor(keys: Keys, { witnesses, token }: ChainsOptions) {
-    const access = token === undefined ? {} : { token };
-    const options = { ...CLIENT, ...access };
-    this.#patient = new LatticeClient({ ...access, endpoints: witnesses });
-    this.#keys = keys;
-    this.#witnesses = witnesses.map((endpoints) => new LatticeClient({ ...options, endpoints }));
-    this.#any = new LatticeClient({ ...options, endpoints: witnesses });
+  constructor(keys: Keys, nodes: Nodes, site: string) {
+    [this.#keys, this.#nodes, this.#site] = [keys, nodes, site];
+  }
+
+  /** Only the read tells which node has stored a write: a URL may lead elsewhere by now. */
+  async call({ acceptor, write }: Call): Promise<Reading> {
+    const witness = acceptor.slice(acceptor.indexOf('/') + 1);
+    const key = this.#keyOf(this.#site, `register/${acceptor}`);
+    const client = await this.#nodes.named(witness);
+    const written = write && (await replace(client, key, storedOf(write.register), write.version));
+    const found = await client.get(key);
+    const version = found?.version ?? null;
+    if (write === null || written === null || written !== version)
+      return { register: this.#registerIn(found), version, isVote: false };
+    if (found?.author === witness) return { register: write.register, version, isVote: true };
+    this.#nodes.forget(witness);
+    throw new LatticeError(`The URL of the witness ${witness} leads to ${found?.author} now.`, 0);
+  }
+
+  publish({ sequence, sealed }: Kept, copies: number): Promise<void> {
+    return this.#nodes.put(this.#entryKey(this.#site, sequence), sealed, copies);
+  }
+
+  /** One page of a chain at one node. @param isKnown whether an entry need not be checked any more */
+  async read(client: LatticeClient, site: string, from: number, isKnown = (_sequence: number) => false) {
+    const entries: Entry[] = [];
+    for (const [sequence, values] of await this.#page(client, site, from))
+      if (!isKnown(sequence)) entries.push(...this.#entriesIn(values, site, sequence));
+    return entries;
+  }
+
+  /** @returns the book at the newest checkpoint after this state, or else the first entry that is missing */
+  async restore(client: LatticeClient, known: State): Promise<Book | number> {
+    const { site } = known;
+    const stored = await this.#checkpoints(client, site, `${this.#checkpointKey(known)}~`);
+    const signed = [...stored.values()].map((parts) =>
+      this.#keys.openCheckpoint(jsonIn(parts.join('')), site),
+    );
+    const snapshot = signed.findLast((one) => one !== null);
+    if (snapshot === undefined) return known.head.sequence + 1;
+    const book = new Book(this.#keys.genesis, snapshot, site === this.#site);
+    if (site !== this.#site) return book;
+    const { head } = book.state;
+    let next = oldestOf(book.state);
+    for (let before = 0; before < next && next <= head.sequence;) {
+      before = next;
+      for (const entry of await this.read(client, site, next, (sequence) => sequence > head.sequence))
+        if (entry.sequence === next && entry.previous === (book.entries.at(-1)?.hash ?? entry.previous)) {
+          book.remember(entry);
+          next += 1;
+        }
+    }
+    // The signed head vouches for all entries before it.
+    return book.entries.at(-1)?.hash === head.hash ? book : Math.min(next, head.sequence);
   }
 
   /**
-   * Writes the proposal if its slot is empty, and waits for as long as a witness is down or lacks the entry. It never
-   * writes into a gap: the deleted entry may have spent the same money.
+   * Stores a checkpoint unless the lattice has it, and deletes what it replaces.
    *
-   * @returns the slot's final entry, which may be another one; null: the slot holds rivals, or something else
+   * @param isNew it may be on too few disks yet, so it is written in any case
+   * @returns `behind`: there is a newer one
    */
-  async append(
-    { site, sequence }: Pick<Entry, 'site' | 'sequence'>,
-    proposal: Signed,
-    failed: (error: LatticeError) => void,
-  ): Promise<Entry | null> {
-    const key = keyOf(this.#keys, site, sequence);
-    for (let pauseMs = PAUSE_MS.first; ; pauseMs = Math.min(1.5 * pauseMs, PAUSE_MS.most)) {
-      try {
-        // mutation point: ledger-read-back
-        const held = await Promise.all(this.#witnesses.map((witness) => witness.get(key)));
-        const [value, ...rivals] = held.flatMap((one) => (one === null ? [] : valuesOf(one)));
-        if (rivals.some((rival) => JSON.stringify(rival) !== JSON.stringify(value))) return null;
-        if (!held.includes(null)) return this.#keys.openEntry(value, site, sequence);
-        // The condition holds at one node only. So all processes of a site write at the same one.
-        if (value === undefined && (await this.#isEnd(site, sequence)))
-          await this.#witnesses[0]?.put(key, proposal, { ifNoneMatch: '*' });
-      } catch (error) {
-        if (!(error instanceof LatticeError)) throw error;
-        if (error.status !== 412) failed(error);
-      }
-      await pause(pauseMs);
-    }
-  }
-
-  /** Reads a chain from this sequence on. Values without the site's signature are left out. @throws LatticeError */
-  async read(site: string, from: number, lattice = this.#any): Promise<Read> {
-    const prefix = prefixOf(this.#keys, site);
-    const slots: Entry[][] = [];
-    for await (const found of lattice.list({ prefix, start: keyOf(this.#keys, site, from) })) {
-      const next = from + slots.length;
-      const gap = { type: 'read', site, slots, heartbeat: '', missing: next } as const;
-      if (found.key === prefix + HEARTBEAT) {
-        const isAhead = typeof found.value === 'number' && found.value >= next;
-        return isAhead ? gap : { type: 'read', site, slots, heartbeat: found.version };
-      }
-      const sequence = sequenceOf(found.key, prefix);
-      if (sequence === null) continue;
-      const entries = valuesOf(found).flatMap((value) => this.#keys.openEntry(value, site, sequence) ?? []);
-      // Keys arrive at a node in any order, so the next read may fill the gap.
-      if (sequence === next) slots.push(entries);
-      else if (entries.length > 0) return gap;
-      if (slots.length === SLOTS_PER_READ) return { type: 'read', site, slots };
-    }
-    return { type: 'read', site, slots, heartbeat: '' };
+  async keepCheckpoint(
+    state: State,
+    signed: Statement,
+    isNew: boolean,
+  ): Promise<'kept' | 'repaired' | 'behind'> {
+    const [site, key, text] = [this.#site, this.#checkpointKey(state), JSON.stringify(signed)];
+    const stored = await this.#nodes.any((client) => this.#checkpoints(client, site, key));
+    if ([...stored.keys()].some((other) => other > key)) return 'behind';
+    const isLost = stored.get(key)?.join('') !== text;
+    if (isNew || isLost)
+      for (let at = 0; at < text.length; at += PART_CHARACTERS)
+        await this.#nodes.put(
+          key + digitsOf(at),
+          text.slice(at, at + PART_CHARACTERS),
+          quorumOf(state.witnesses.length),
+        );
+    if (!isNew) return isLost ? 'repaired' : 'kept';
+    await this.#deleteBefore('checkpoint/', key);
+    await this.#deleteBefore('entry/', this.#entryKey(site, oldestOf(state)));
+    return 'kept';
   }
 
   /**
-   * Looks for a deleted entry among final ones.
+   * Compares one page of the lattice with our copies. A node may still lack the entries after the last that it has.
    *
-   * @returns the first sequence from `from` to `to` that no witness has; null: none. @throws LatticeError
+   * @returns those that are deleted or overwritten; and those with a final rival, so that our chain is the wrong one
    */
-  async firstMissing(site: string, from: number, to: number): Promise<number | null> {
-    if (from > to) return null;
-    const range = { start: keyOf(this.#keys, site, from), end: keyOf(this.#keys, site, to + 1) };
-    let next = from;
-    for await (const key of this.#any.keys(range)) if (key === keyOf(this.#keys, site, next)) next += 1;
-    if (next > to) return null;
-    // A single witness may just be catching up.
-    const held = await Promise.all(this.#witnesses.map((one) => one.get(keyOf(this.#keys, site, next))));
-    return held.every((one) => one === null) ? next : null;
+  async scrub(entries: readonly Kept[], key: string): Promise<Record<'lost' | 'contested', readonly Kept[]>> {
+    const stored = await this.#nodes.any((client) =>
+      this.#page(client, this.#site, entries[0]?.sequence ?? 0),
+    );
+    const last = Math.max(0, ...stored.keys());
+    const valuesAt = (sequence: number): readonly Json[] => stored.get(sequence) ?? [];
+    const lost = entries.filter(
+      ({ sequence, sealed }) =>
+        sequence <= last && !valuesAt(sequence).some((one) => isDeepStrictEqual(one, sealed)),
+    );
+    const contested = entries.filter(({ sequence, hash, sealed }) => {
+      const others = valuesAt(sequence).filter((one) => !isDeepStrictEqual(one, sealed));
+      const rivals = this.#entriesIn(others, this.#site, sequence);
+      return rivals.some((one) => one.hash !== hash && (one.key === key || isRecovery(one)));
+    });
+    return { lost, contested };
   }
 
-  /**
-   * An edited genesis has another hash, and so other chains, which are empty. This finds the chains from before the
-   * edit by their signatures. Ledgers with other keys may share the lattice.
-   *
-   * @returns the prefix of a chain that one of our sites has begun under another genesis. @throws LatticeError
-   */
-  async chainOfOtherGenesis(): Promise<string | null> {
-    const own = ledgerPrefixOf(this.#keys);
-    for (const [start, end] of [
-      [ROOT, own],
-      [endOf(own), endOf(ROOT)],
-    ] as const) {
-      let prefix = await this.#firstChain(start, end);
-      for (; prefix !== null; prefix = await this.#firstChain(endOf(prefix), end)) {
-        const first = await this.#any.get(prefix + digitsOf(1));
-        if (first !== null && valuesOf(first).some((value) => this.#keys.beginsChain(value))) return prefix;
-      }
+  /** Concurrent values are merged as if the acceptor had seen them all. A damaged one counts as lost. */
+  #registerIn(found: Found | null): Register {
+    const all = (found === null ? [] : valuesOf(found)).flatMap(
+      (value) => Stored.safeParse(value).data ?? [],
+    );
+    const accepted = all.flatMap(({ ballot, entry: sealed }) => {
+      const entry = this.#keys.openEntry(sealed, this.#site);
+      return entry === null || ballot === undefined ? [] : { ballot, entry };
+    });
+    accepted.sort((a, b) =>
+      a.ballot === b.ballot ? a.entry.sequence - b.entry.sequence : a.ballot < b.ballot ? -1 : 1,
+    );
+    const promises = all.map(({ promised }) => promised).sort();
+    return { promised: promises.at(-1) ?? '', accepted: accepted.at(-1) ?? null };
+  }
+
+  #entriesIn(values: readonly Json[], site: string, sequence: number): readonly Entry[] {
+    // Two nodes may have been given the same entry.
+    const distinct = values.filter(
+      (one, i) => values.findIndex((other) => isDeepStrictEqual(one, other)) === i,
+    );
+    const entries = distinct.flatMap((value) => this.#keys.openEntry(value, site) ?? []);
+    return entries.filter((entry) => entry.sequence === sequence);
+  }
+
+  /** @returns by sequence: all values of its key */
+  async #page(
+    client: LatticeClient,
+    site: string,
+    from: number,
+  ): Promise<ReadonlyMap<number, readonly Json[]>> {
+    const prefix = this.#keyOf(site, 'entry/');
+    const page = new Map<number, readonly Json[]>();
+    for await (const found of client.list({ prefix, start: this.#entryKey(site, from) })) {
+      const digits = found.key.slice(prefix.length);
+      if (/^\d{12}$/.test(digits) && page.set(Number(digits), valuesOf(found)).size === PAGE) break;
     }
-    return null;
+    return page;
   }
 
-  /**
-   * Tells the other sites that this one works, and a later start how long its chain is at least. It is unsigned, so it
-   * can make a site wait, but never pay.
-   */
-  async beat(site: string, sequence: number): Promise<void> {
-    await this.#any.put(prefixOf(this.#keys, site) + HEARTBEAT, sequence);
-  }
-
-  /** Every slot of a chain with all its values, unchecked. @throws LatticeError */
-  async *export(site: string): AsyncGenerator<{ site: string; sequence: number; values: readonly Json[] }> {
-    const prefix = prefixOf(this.#keys, site);
-    for await (const found of this.#patient.list({ prefix, end: prefix + HEARTBEAT })) {
-      const sequence = sequenceOf(found.key, prefix);
-      if (sequence !== null) yield { site, sequence, values: valuesOf(found) };
+  /** @returns by the prefix of each: its parts */
+  async #checkpoints(
+    client: LatticeClient,
+    site: string,
+    start: string,
+  ): Promise<ReadonlyMap<string, string[]>> {
+    const found = new Map<string, string[]>();
+    for await (const { key, value } of client.list({ prefix: this.#keyOf(site, 'checkpoint/'), start })) {
+      const name = key.slice(0, key.lastIndexOf('/') + 1);
+      found.set(name, [...(found.get(name) ?? []), typeof value === 'string' ? value : '']);
     }
+    return found;
   }
 
-  /** @returns the prefix of the first chain in this range of keys, of whatever ledger */
-  async #firstChain(start: string, end: string): Promise<string | null> {
-    for await (const key of this.#any.keys({ start, end })) {
-      const prefix = /^ledger\/[0-9a-f]{16}\/[a-z0-9]+\//.exec(key)?.[0];
-      if (prefix !== undefined) return prefix;
-    }
-    return null;
+  async #deleteBefore(folder: string, end: string): Promise<void> {
+    await this.#nodes.any(async (client) => {
+      const keys: string[] = [];
+      for await (const key of client.keys({ prefix: this.#keyOf(this.#site, folder), end })) keys.push(key);
+      for (let at = 0; at < keys.length; at += DELETES_MAX)
+        await client.batch(keys.slice(at, at + DELETES_MAX).map((key) => ({ key, delete: true })));
+    });
   }
 
-  /** Whether no witness knows of an entry with this sequence or a later one. */
-  async #isEnd(site: string, sequence: number): Promise<boolean> {
-    const reads = await Promise.all(this.#witnesses.map((witness) => this.read(site, sequence, witness)));
-    return reads.every(({ slots, missing }) => slots.length === 0 && missing === undefined);
+  #checkpointKey({ site, epoch, head }: State): string {
+    return this.#keyOf(site, `checkpoint/${digitsOf(epoch)}/${digitsOf(head.sequence)}/`);
+  }
+
+  #entryKey(site: string, sequence: number): string {
+    return this.#keyOf(site, `entry/${digitsOf(sequence)}`);
+  }
+
+  #keyOf(site: string, rest: string): string {
+    return `ledger/${site}/${this.#keys.genesisHash.slice(0, 16)}/${rest}`;
   }
 }
 
-/** Two URLs may lead to one node. Only the witnesses that answer now can be compared. */
-export async function areDistinctNodes({ witnesses, token }: ChainsOptions): Promise<boolean> {
-  const idOf = async (url: string): Promise<unknown> => {
-    const init = {
-      headers: token === undefined ? {} : { Authorization: `Bearer ${token}` },
-      signal: AbortSignal.timeout(CLIENT.tryMs),
-    };
-    const answer = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init);
-    return Reflect.get(Object(await answer.json()), 'peer_id') ?? url;
-  };
-  return (
-    new Set(await Promise.all(witnesses.map((url) => idOf(url).catch(() => url)))).size === witnesses.length
-  );
+/** @returns the new version; null: the key has another one than this */
+async function replace(
+  client: LatticeClient,
+  key: string,
+  value: Json,
+  version: string | null,
+): Promise<string | null> {
+  try {
+    return (await client.put(key, value, version === null ? { ifNoneMatch: '*' } : { ifMatch: version }))
+      .version;
+  } catch (error) {
+    if (error instanceof LatticeError && error.status === 412) return null;
+    throw error;
+  }
 }
 
-function valuesOf(found: { readonly value: Json; readonly siblings: readonly Sibling[] }): readonly Json[] {
-  return [found.value, ...found.siblings.map(({ value }) => value)];
+function storedOf({ promised, accepted }: Register): Json {
+  return { promised, ...(accepted && { ballot: accepted.ballot, entry: accepted.entry.sealed }) };
 }
 
-/** @returns null for a key that is no slot */
-function sequenceOf(key: string, prefix: string): number | null {
-  const digits = key.slice(prefix.length);
-  return digits.length === SEQUENCE_DIGITS && /^0*[1-9]\d*$/.test(digits) ? Number(digits) : null;
+function valuesOf({ value, siblings }: Found): readonly Json[] {
+  return [value, ...siblings.map((one) => one.value)];
 }
 
-function ledgerPrefixOf({ genesisHash }: Keys): string {
-  return `${ROOT}${genesisHash.slice(0, 16)}/`;
-}
-
-function prefixOf(keys: Keys, site: string): string {
-  return `${ledgerPrefixOf(keys)}${site}/`;
-}
-
-function keyOf(keys: Keys, site: string, sequence: number): string {
-  return prefixOf(keys, site) + digitsOf(sequence);
-}
-
-function digitsOf(sequence: number): string {
-  return String(sequence).padStart(SEQUENCE_DIGITS, '0');
-}
-
-/** The first key after all that have this prefix, which ends in a slash. */
-function endOf(prefix: string): string {
-  return `${prefix.slice(0, -1)}0`;
+function digitsOf(number: number): string {
+  return String(number).padStart(12, '0');
 }

@@ -1,29 +1,55 @@
-/** `npm run ledger -- COMMAND`: creates a ledger, runs one of its sites, and checks receipts and exports offline. */
-import { createPrivateKey, generateKeyPairSync, randomBytes } from 'node:crypto';
+/** `npm run ledger -- COMMAND`: creates a ledger, runs a process of a site, gives orders, and audits offline. */
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { setTimeout as pause } from 'node:timers/promises';
 import { program } from 'commander';
 import winston from 'winston';
 import { z } from 'zod';
 import { ledgerApp } from './app.ts';
-import { audit, Slot } from './audit.ts';
-import { areDistinctNodes, Chains, type ChainsOptions } from './chains.ts';
-import { Genesis, homeOf, type ReceiptBody } from './core/schema.ts';
-import { jsonIn, Keys } from './keys.ts';
+import { archivedLines } from './archive.ts';
+import { audit, type Audit } from './audit.ts';
+import type { Entry } from './core/schema.ts';
+import { Directory, newKey } from './directory.ts';
+import { jsonIn, Keys, publicKeyOf, type Proven } from './keys.ts';
+import { Nodes, peerIdAt } from './nodes.ts';
 import { Service } from './service.ts';
 
 const EXIT = { violation: 1, usage: 2 } as const;
 /** Each holds one waiting request at most. */
 const CONNECTIONS_MAX = 2_048;
+/** Under compose, the nodes start together with `init`. */
+const NODE_WAIT = { tries: 60, everyMs: 1_000 };
+const OPERATOR = 'operator';
 
-interface LatticeOptions {
+interface Options {
   readonly dir: string;
-  readonly witness: readonly string[];
   readonly latticeTokenFile?: string;
 }
+
+interface OrderOptions extends Options {
+  readonly at: string;
+  readonly number?: string;
+  readonly key?: string;
+  readonly witnesses?: readonly string[];
+}
+
+/** The part of `GET /sites` that an order needs. */
+const Sites = z.object({
+  site: z.string(),
+  sites: z.array(
+    z.looseObject({
+      name: z.string(),
+      sequence: z.int(),
+      hash: z.string(),
+      orders: z.int(),
+      public_key: z.string(),
+    }),
+  ),
+});
 
 // A synchronous read of a pipe can fail with EAGAIN.
 const standardInput = process.argv.includes('-') ? await text(process.stdin) : '';
@@ -35,35 +61,80 @@ program
     '\nExit: 0 done or valid, 1 a violation or an invalid receipt, 2 wrong usage or an error.',
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.usage));
-const command = (name: string, description: string) =>
-  program.command(name).description(description).requiredOption('--dir <directory>', 'holds genesis.json');
-const latticeCommand = (name: string, description: string) =>
-  command(name, description)
-    .requiredOption('--witness <urls...>', 'the nodes of the site, always in the same order')
-    .option('--lattice-token-file <file>', 'the API token of the nodes');
+const command = (name: string, description: string, dir = 'holds genesis.json') =>
+  program.command(name).description(description).requiredOption('--dir <directory>', dir);
+const TOKEN_FILE = ['--lattice-token-file <file>', 'the API token of the nodes'] as const;
+const WITNESSES = ['--witnesses <nodes...>', 'all of them, each by its URL or peer id'] as const;
+const KEY = ['--key <public key>', 'from keygen'] as const;
+const SOURCES = ['<sources...>', "each site's export, and the directories of their archives"] as const;
+const orderCommand = (name: string, description: string) =>
+  command(name, `order: ${description}`, "the operator's directory")
+    .requiredOption('--at <url>', 'a process of the site')
+    .option('--number <number>', 'repeats an order whose outcome is unknown; default: the next number');
 
-command('init', 'writes the genesis, a key for each site, and the token; keeps a ledger that exists')
-  .requiredOption('--sites <names...>', 'such as: north south')
-  .requiredOption('--accounts <accounts...>', 'NAME=CENTAVOS; the sites get equal shares')
+command(
+  'init',
+  'writes a directory for each site and the operator; keeps a ledger that exists',
+  'their parent',
+)
+  .requiredOption('--sites <sites...>', 'NAME=NODE,NODE,NODE: the witnesses, each by its URL or peer id')
+  .option('--accounts <accounts...>', 'NAME=CENTAVOS; the sites get equal shares', [])
+  .option('--checkpoint-every <operations>', 'an entry counts as 20 more', '20000')
+  .option(...TOKEN_FILE)
   .action(init);
-latticeCommand('serve', 'runs one site; it also reads SITE.key and token from the directory')
+command('serve', 'runs one process of a site', "the site's directory")
   .requiredOption('--site <name>')
+  .requiredOption('--nodes <urls...>', 'where its witnesses answer')
+  .option(...TOKEN_FILE)
+  .option('--archive <directory>', 'for older entries; default: archive in --dir')
   .option('--host <address>', 'where to listen', '127.0.0.1')
   .option('--port <port>', '0: any free port', '8100')
   .action(serve);
-latticeCommand('export', 'prints all entries, one JSON line for each').action(printExport);
-command('audit', 'replays an export, and names the first entry of each site that breaks the rules')
-  .argument('<export>', 'a file, or - for standard input')
-  .argument('[receipts...]', 'files with receipts that the export must agree with')
-  .action(printAudit);
-command('receipt', 'checks the signature of a receipt')
+command('keygen', 'adds a private key, and prints its public key', "the site's directory").action(
+  ({ dir }: Options) => console.log(new Directory(dir).writeKey()),
+);
+orderCommand('open-accounts', 'opens empty accounts')
+  .argument('<names...>')
+  .action((names: string[], options: OrderOptions) =>
+    order(options, () => ({ type: 'open-accounts', names })),
+  );
+orderCommand('issue', "adds new money to this site's share of an account")
+  .arguments('<account> <centavos>')
+  .action((account: string, amount: string, options: OrderOptions) =>
+    order(options, () => ({ type: 'issue', account, amount: Number(amount) })),
+  );
+orderCommand('add-site', 'adds a site without money; --at must be the first site')
+  .argument('<name>')
+  .requiredOption(...KEY)
+  .requiredOption(...WITNESSES)
+  .option(...TOKEN_FILE)
+  .action((name: string, options: OrderOptions) =>
+    order(options, (config) => ({ type: 'add-site', name, ...config })),
+  );
+orderCommand('configure', 'replaces the key or the witnesses of the site')
+  .option(...KEY)
+  .option(...WITNESSES)
+  .option(...TOKEN_FILE)
+  .action((options: OrderOptions) => order(options, (config) => ({ type: 'configure', ...config })));
+orderCommand('recover', 'continues a lost site on new witnesses; its old processes must be off for good')
+  .requiredOption('--after <hash>', 'of the last entry that stays, from GET /sites')
+  .requiredOption(...KEY)
+  .requiredOption(...WITNESSES)
+  .option(...TOKEN_FILE)
+  .action((options: OrderOptions & { after: string }) =>
+    order(options, (config) => ({ type: 'recover', ...config, after: options.after })),
+  );
+command('receipt', 'checks a receipt')
   .argument('<file>', 'a receipt, or the answer that has it; - for standard input')
-  .action((file: string, { dir }: { dir: string }) => {
-    const { transfer, sequence, entry, signer } = receiptIn(file, new Keys(genesisIn(dir)));
-    const { id, from, to, amount } = transfer;
-    console.log(`valid: ${id} paid ${amount} centavos from ${from} to ${to}`);
-    console.log(`entry ${sequence} of ${homeOf(id)}, hash ${entry}; signed by ${signer}`);
-  });
+  .action(printReceipt);
+command('audit', 'replays all chains up to their signed heads, and prints the balances')
+  .argument(...SOURCES)
+  .option('--receipts <files...>', 'the chains must agree with them', [])
+  .action(printAudit);
+command('find', 'audits, and prints outcomes as JSON lines; `none`: the id was never decided')
+  .argument(...SOURCES)
+  .option('--ids <ids...>', 'default: all')
+  .action(printOutcomes);
 
 await program.parseAsync().catch((error: unknown) => {
   console.error(
@@ -72,12 +143,25 @@ await program.parseAsync().catch((error: unknown) => {
   process.exit(EXIT.usage);
 });
 
-function init({ dir, sites, accounts }: { dir: string; sites: string[]; accounts: string[] }): void {
-  if (existsSync(join(dir, 'genesis.json')))
+async function init(
+  options: Options & { sites: string[]; accounts: string[]; checkpointEvery: string },
+): Promise<void> {
+  const { dir, sites, accounts } = options;
+  if (existsSync(join(dir, OPERATOR, 'genesis.json')))
     return console.log(`${dir} has a ledger already; nothing was changed`);
-  const pairs = sites.map((name) => ({ name, ...generateKeyPairSync('ed25519') }));
-  const genesis = Genesis.parse({
-    sites: pairs.map(({ name, publicKey }) => ({ name, public_key: publicKey.export({ format: 'jwk' }).x })),
+  const operator = { name: OPERATOR, key: newKey() };
+  const parties = await Promise.all(
+    sites.map(async (given) => {
+      const [, name, nodes = ''] = /^([^=]*)=(.+)$/.exec(given) ?? [];
+      if (name === undefined || name === OPERATOR) throw new Error(`${given} must be NAME=NODE,NODE,NODE`);
+      return { name, key: newKey(), witnesses: await peerIdsOf(nodes.split(','), options, NODE_WAIT.tries) };
+    }),
+  );
+  const keys = new Keys({
+    version: 2,
+    operator_key: publicKeyOf(operator.key),
+    checkpoint_every: Number(options.checkpointEvery),
+    sites: parties.map(({ name, key, witnesses }) => ({ name, public_key: publicKeyOf(key), witnesses })),
     accounts: accounts.map((given) => {
       const [, name, centavos] = /^(.*)=(\d+)$/.exec(given) ?? [];
       if (name === undefined) throw new Error(`${given} must be NAME=CENTAVOS`);
@@ -85,112 +169,186 @@ function init({ dir, sites, accounts }: { dir: string; sites: string[]; accounts
       return { name, shares: sites.map((_, i) => each + (i < rest ? 1 : 0)) };
     }),
   });
-  mkdirSync(dir, { recursive: true });
-  const write = (name: string, content: string | Buffer, mode: number): void =>
-    writeFileSync(join(dir, name), content, { mode, flush: true });
-  for (const { name, privateKey } of pairs)
-    write(`${name}.key`, privateKey.export({ type: 'pkcs8', format: 'pem' }), 0o600);
-  write('token', `${randomBytes(24).toString('base64url')}\n`, 0o600);
-  write('genesis.json', `${JSON.stringify(genesis, null, 2)}\n`, 0o644);
-  console.log(`${dir}: ledger ${new Keys(genesis).genesisHash.slice(0, 16)}`);
+  const genesis = JSON.stringify(
+    { ...keys.genesis, signature: keys.sign('genesis', '', operator.key) },
+    null,
+    2,
+  );
+  const token = randomBytes(24).toString('base64url');
+  for (const { name, key } of [...parties, operator]) {
+    const directory = new Directory(join(dir, name));
+    directory.writeKey(key);
+    directory.write('token', `${token}\n`, 0o600);
+    directory.write('genesis.json', `${genesis}\n`, 0o644);
+  }
+  console.log(`${dir}: ledger ${keys.genesisHash}`);
 }
 
-async function serve(options: LatticeOptions & { site: string; host: string; port: string }): Promise<void> {
+async function serve(
+  options: Options & Record<'site' | 'host' | 'port', string> & { nodes: string[]; archive?: string },
+) {
   // A parent with an IPC channel, such as the lab, takes this process with it when it dies.
   for (const event of ['SIGINT', 'SIGTERM', 'disconnect']) process.on(event, () => process.exit(0));
   if (process.send !== undefined && !process.connected) return;
-  const { dir, site, host, port, witness } = options;
-  const genesis = genesisIn(dir);
-  const keys = new Keys(genesis);
-  if (!genesis.sites.some(({ name }) => name === site)) throw new Error(`the genesis has no site ${site}`);
-  const privateKey = createPrivateKey(readFileSync(join(dir, `${site}.key`)));
-  if (!keys.isKeyOf(site, privateKey)) throw new Error(`${site}.key does not belong to this genesis`);
-  if (witness.length < 2 || !(await areDistinctNodes(latticeOf(options))))
-    throw new Error('a site needs two or more different nodes as its witnesses');
-  const token = readFileSync(join(dir, 'token'), 'utf8').trim();
-  if (token.length < 16) throw new Error('the token must have at least 16 characters');
-
+  const { dir, site, host, port, archive = join(dir, 'archive') } = options;
+  const directory = new Directory(dir);
   const { combine, json, timestamp } = winston.format;
   const logger = winston.createLogger({
     format: combine(timestamp(), json()),
     transports: new winston.transports.Console(),
   });
-  const service = new Service(
-    { keys, privateKey, logger, chains: new Chains(keys, latticeOf(options)) },
-    genesis,
-    site,
-  );
-  const app = ledgerApp(service, token, (error) =>
-    logger.error('a request failed', { error: String(error) }),
-  );
-  const server = app.listen(Number(port), host);
+  const nodes = new Nodes({ urls: options.nodes, token: latticeTokenOf(options) });
+  const service = new Service({ keys: directory.readKeys(), nodes, directory, logger }, { site, archive });
+  const failed = (error: unknown): unknown => logger.error('a request failed', { error: String(error) });
+  const server = ledgerApp(service, directory.readToken(), failed).listen(Number(port), host);
   server.maxConnections = CONNECTIONS_MAX;
   await once(server, 'listening');
-  logger.info('listening', { site, port: (server.address() as AddressInfo).port });
+  logger.info('listening', {
+    site,
+    ledger: service.keys.genesisHash,
+    port: (server.address() as AddressInfo).port,
+  });
   await service.run();
 }
 
-/**
- * While the sites write, an entry may answer one that came after its chain was read. So the chains are read twice, and
- * of the entries that only the second reading has, those stay that can be replayed.
- */
-async function printExport(options: LatticeOptions): Promise<void> {
-  const genesis = genesisIn(options.dir);
-  const chains = new Chains(new Keys(genesis), latticeOf(options));
-  const lasts = new Map<string, number>();
-  const slots = [];
-  for (const { name } of genesis.sites)
-    for await (const { sequence } of chains.export(name)) lasts.set(name, sequence);
-  for (const { name } of genesis.sites) for await (const slot of chains.export(name)) slots.push(slot);
-  const { books } = audit(genesis, slots, []);
-  for (const slot of slots)
-    if (slot.sequence <= Math.max(lasts.get(slot.site) ?? 0, books.headOf(slot.site).sequence))
-      console.log(JSON.stringify(slot));
+/** @param actionOf gets the key and the witnesses: those of the options, else those that the site has */
+async function order(options: OrderOptions, actionOf: (config: object) => object): Promise<void> {
+  const directory = new Directory(options.dir);
+  const keys = directory.readKeys();
+  const operatorKey = directory.privateKeyOf(keys.genesis.operator_key);
+  if (operatorKey === undefined) throw new Error(`${options.dir} lacks the operator's key`);
+  const headers = { Authorization: `Bearer ${directory.readToken()}`, 'Content-Type': 'application/json' };
+  const ask = async (path: string, body?: object): Promise<Record<string, unknown>> => {
+    const init = {
+      headers,
+      signal: AbortSignal.timeout(40_000),
+      ...(body && { method: 'POST', body: JSON.stringify(body) }),
+    };
+    const response = await fetch(new URL(path, options.at), init).catch(() => null);
+    const answer = Object(await response?.json().catch(() => null)) as Record<string, unknown>;
+    if (response !== null && response.status >= 400 && response.status < 500)
+      throw new Error(String(answer['detail']));
+    return answer;
+  };
+  const { site, sites = [] } = Sites.safeParse(await ask('/sites')).data ?? {};
+  const own = sites.find(({ name }) => name === site);
+  if (own === undefined) throw new Error(`no site of a ledger answers at ${options.at}`);
+  const witnesses = options.witnesses ? await peerIdsOf(options.witnesses, options, 1) : own['witnesses'];
+  const number = Number(options.number ?? own.orders + 1);
+  const action = actionOf({ public_key: options.key ?? own.public_key, witnesses });
+  const { outcome } = await ask(
+    '/orders?wait_ms=30000',
+    keys.signOrder({ ...action, site, number }, operatorKey),
+  );
+  if (outcome !== 'done')
+    throw new Error(`The outcome is unknown. Repeat the command with --number ${number}.`);
+  console.log(`${site} has carried out order ${number}`);
 }
 
-function printAudit(file: string, receiptFiles: readonly string[], { dir }: { dir: string }): void {
-  const genesis = genesisIn(dir);
-  const receipts = receiptFiles.map((one) => receiptIn(one, new Keys(genesis)));
-  const slots = textOf(file)
-    .split('\n')
-    .flatMap((line, i) => {
-      const slot = Slot.safeParse(jsonIn(line)).data;
-      if (slot === undefined && line.trim() !== '')
-        throw new Error(`line ${i + 1} is not a line of an export`);
-      return slot ?? [];
-    });
-  if (slots.length === 0) throw new Error('the export is empty');
-  const { books, entries, settled, rejected, violations } = audit(genesis, slots, receipts);
-  for (const { site, sequence, kind, detail } of violations)
-    console.log(`${kind}: entry ${sequence} of ${site}: ${detail}`);
-  for (const site of books.sites) console.log(`${site}: replayed up to entry ${books.headOf(site).sequence}`);
+function printReceipt(file: string, { dir }: Options): void {
+  const keys = new Directory(dir).readKeys();
+  const { decision, site, sequence, time } = receiptIn(file, keys);
+  const { id, from, to, amount, outcome } = decision;
+  const what = `${amount} centavos from ${from} to ${to}`;
+  console.log(
+    `valid: ${id} ${outcome === 'settled' ? `paid ${what}` : `was rejected (${outcome}): ${what}`}`,
+  );
+  console.log(`final at ${new Date(time).toISOString()}, in entry ${sequence} of ${site}`);
+  console.log(`ledger ${keys.genesisHash}; compare this with the one that the operator has published`);
+}
+
+function printAudit(sources: readonly string[], { dir, receipts }: Options & { receipts: string[] }): void {
+  const keys = new Directory(dir).readKeys();
+  const result = auditOf(
+    keys,
+    sources,
+    receipts.map((file) => receiptIn(file, keys)),
+  );
+  const { entries, settled, rejected, accounts, violations } = result;
+  for (const { name, balance } of violations.length === 0 ? accounts : []) console.log(`${name} ${balance}`);
+  for (const { site, sequence, time } of result.heads)
+    console.log(`${site} had ${sequence} entries at ${new Date(time).toISOString()}`);
   const verdict = violations.length === 0 ? 'sound' : 'NOT SOUND';
   console.log(
-    `${verdict}: replayed ${entries} entries with ${settled} settled and ${rejected} rejected transfers`,
+    `ledger ${keys.genesisHash}\n${verdict}: ${entries} entries with ${settled} settled and ` +
+      `${rejected} rejected transfers`,
   );
-  if (violations.length > 0) process.exitCode = EXIT.violation;
+}
+
+function printOutcomes(sources: readonly string[], { dir, ids }: Options & { ids?: string[] }): void {
+  const open = new Set(ids);
+  const { violations } = auditOf(
+    new Directory(dir).readKeys(),
+    sources,
+    [],
+    ({ operations, sequence, time }) => {
+      const finalAt = new Date(time).toISOString();
+      for (const one of operations)
+        if (one.type === 'transfer' && (ids === undefined || open.delete(one.id)))
+          console.log(JSON.stringify({ ...one, type: undefined, sequence, final_at: finalAt }));
+    },
+  );
+  for (const id of violations.length === 0 ? open : []) console.log(JSON.stringify({ id, outcome: 'none' }));
+}
+
+/** Prints the violations, and sets the exit code. */
+function auditOf(
+  keys: Keys,
+  sources: readonly string[],
+  receipts: readonly Proven[],
+  visit?: (entry: Entry) => void,
+) {
+  const archives = sources.filter((one) => one !== '-' && statSync(one).isDirectory());
+  const exports = sources
+    .filter((one) => !archives.includes(one))
+    .map((file) => {
+      const [first = '', ...lines] = textOf(file).split('\n');
+      const head = keys.openHead(jsonIn(first));
+      if (head === null)
+        throw new Error(`${file} is no export of this ledger: it does not begin with a signed head`);
+      return { head, lines };
+    });
+  function* linesOf(site: string): Generator<string> {
+    yield* archivedLines(archives, site);
+    for (const { head, lines } of exports) if (head.site === site) yield* lines;
+  }
+  const heads = exports.map(({ head }) => head);
+  let shownAt = performance.now();
+  const result: Audit = audit(keys, { heads, linesOf, receipts }, (entry) => {
+    visit?.(entry);
+    if (performance.now() - shownAt < 5_000) return;
+    shownAt = performance.now();
+    console.error(`at entry ${entry.sequence} of ${entry.site}`);
+  });
+  for (const violation of result.violations) console.log(`violation: ${violation}`);
+  if (result.violations.length > 0) process.exitCode = EXIT.violation;
+  return { ...result, heads };
 }
 
 /** Exits if it is invalid. */
-function receiptIn(file: string, keys: Keys): ReceiptBody {
+function receiptIn(file: string, keys: Keys): Proven {
   const json = jsonIn(textOf(file));
-  const receipt = keys.openReceipt(z.object({ receipt: z.unknown() }).safeParse(json).data?.receipt ?? json);
+  const receipt = keys.openReceipt(Reflect.get(Object(json), 'receipt') ?? json);
   if (receipt !== null) return receipt;
   console.log(
-    `invalid: ${file} has no receipt that a site of this ledger has signed; only settled transfers have one`,
+    `invalid: ${file} has no receipt from the site that decides its id, in ledger ${keys.genesisHash}`,
   );
   process.exit(EXIT.violation);
 }
 
-function latticeOf({ witness, latticeTokenFile: file }: LatticeOptions): ChainsOptions {
-  return { witnesses: witness, ...(file !== undefined && { token: textOf(file).trim() }) };
+function peerIdsOf(nodes: readonly string[], options: Options, tries: number): Promise<string[]> {
+  const token = latticeTokenOf(options);
+  const peerIdOf = (url: string, left: number): Promise<string> =>
+    peerIdAt(url, token).catch(async (error: Error) => {
+      if (left === 1) throw error;
+      if (left % 10 === 5) console.error(`waiting for ${error.message}`);
+      return pause(NODE_WAIT.everyMs).then(() => peerIdOf(url, left - 1));
+    });
+  return Promise.all(nodes.map(async (node) => (node.includes('://') ? peerIdOf(node, tries) : node)));
 }
 
-function genesisIn(dir: string): Genesis {
-  const file = join(dir, 'genesis.json');
-  const { data, error } = Genesis.safeParse(jsonIn(textOf(file)));
-  if (error !== undefined) throw new Error(`${file} is no genesis: ${z.prettifyError(error)}`);
-  return data;
+function latticeTokenOf({ latticeTokenFile: file }: Options): string | undefined {
+  return file === undefined ? undefined : textOf(file).trim();
 }
 
 function textOf(file: string): string {

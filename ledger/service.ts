@@ -1,221 +1,280 @@
-/** Runs the core of one site: feeds it transfers and the chains, performs its effects, and wakes waiting payers. */
-import type { KeyObject } from 'node:crypto';
+/** Runs the core of one process: feeds it transfers and the chains, performs its effects, and wakes waiting payers. */
 import { EventEmitter } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
+import { LRUCache } from 'lru-cache';
 import type { Logger } from 'winston';
-import { LatticeError } from '../client/index.ts';
-import { SEQUENCE_MAX, SLOTS_PER_SCAN, type Chains } from './chains.ts';
-import { Books, type Decision } from './core/books.ts';
-import type { EntryBody, Genesis, Transfer } from './core/schema.ts';
-import { Site, type Input } from './core/site.ts';
-import type { Keys, Signed } from './keys.ts';
+import { LatticeError, type LatticeClient } from '../client/index.ts';
+import { archive } from './archive.ts';
+import { Chains, PAGE } from './chains.ts';
+import type { Kept, Place } from './core/book.ts';
+import type { Entry } from './core/schema.ts';
+import { Site, TICK_MS, type Effect, type Input, type Status } from './core/site.ts';
+import { quorumOf, type State } from './core/state.ts';
+import type { Directory } from './directory.ts';
+import type { Keys, Receipt, Statement } from './keys.ts';
+import { pathOf, treeOf, type Tree } from './merkle.ts';
+import type { Nodes } from './nodes.ts';
 
 export interface ServiceModules {
   readonly keys: Keys;
-  readonly chains: Chains;
-  readonly privateKey: KeyObject;
+  readonly nodes: Nodes;
+  readonly directory: Directory;
   readonly logger: Logger;
 }
 
-/**
- *     starting        it reads the chains
- *     paused          a witness is down, or lacks the last entry
- *     forked          its next slot holds rival entries; an operator must choose
- *     faulty          its own chain breaks the rules
- *     incomplete      an entry is missing: of its own chain, or at the start of any chain
- *     wrong-genesis   its sites have written entries under another genesis
- */
-export type Status = 'starting' | 'serving' | 'paused' | 'forked' | 'faulty' | 'incomplete' | 'wrong-genesis';
-
-/** Why a site answers no call: its books may lack payments. */
-export interface Refusal {
-  readonly status: Extract<Status, 'starting' | 'incomplete' | 'wrong-genesis'>;
-  readonly reason: string;
+export interface ServiceOptions {
+  readonly site: string;
+  /** a directory */
+  readonly archive: string;
 }
 
-/** With `SILENT_READS_MAX`, a silent peer is unreachable after 3 to 4 s. */
-const READ_EVERY_MS = 100;
-const HEARTBEAT_EVERY_MS = 1_000;
-const SCAN_EVERY_MS = 2_000;
-/** An append usually takes 20 to 100 ms. */
-const PAUSED_AFTER_MS = 2_000;
+type Checkpoint = Extract<Effect, { type: 'checkpoint' }>;
 
+/** Then another node is asked too. */
+const SLOW_READ_MS = 400;
+const UPKEEP_EVERY_MS = 3_000;
+
+/** The process needs no state of its own to start, so it may be killed at any moment. */
 export class Service {
   readonly site: Site;
-  readonly books: Books;
+  readonly keys: Keys;
+  /** `advanced`: with the new entry of our chain, or null. `repaired`: a key of the lattice was written again */
+  readonly events = new EventEmitter<{ advanced: [Entry | null]; repaired: [] }>().setMaxListeners(0);
   readonly #modules: ServiceModules;
-  /** emits each decision under its id */
-  readonly #decisions = new EventEmitter().setMaxListeners(0);
-  #hasStarted = false;
-  #appendingSince = Infinity;
-  /** the first read that has failed since the last good one */
-  #unreadSince = Infinity;
-  /** the last error of the lattice since the last append */
+  readonly #options: ServiceOptions;
+  readonly #chains: Chains;
+  /** by site: the nodes that are being asked for its chain, and since when */
+  readonly #reads = new Map<string, { readonly asked: Map<LatticeClient, number>; turn: number }>();
+  /** sites whose checkpoint is being read */
+  readonly #restoring = new Set<string>();
+  /** by the hash of an entry. Payers mostly ask for the latest ones. */
+  readonly #receipts = new LRUCache<string, { readonly statement: Statement; readonly tree: Tree }>({
+    max: 32,
+  });
+  /** segments that are not archived yet come first */
+  #archiving: Promise<unknown> = Promise.resolve();
+  /** the latest whose segments are archived */
+  #checkpoint: { readonly state: State; readonly signed: Statement; isNew: boolean } | null = null;
+  #scrubFrom = 0;
+  /** the last error of the lattice */
   #trouble: string | null = null;
   #logged = '';
-  /** by site: the entry after its head, if the last read showed it to be missing */
-  #gaps = new Map<string, number>();
-  /** an entry of our chain that we have applied, and that has been deleted since */
-  #deleted: number | null = null;
-  /** the prefix of a chain under another genesis */
-  #otherChain: string | null = null;
-  #scan = { from: 1, dueAt: 0 };
 
-  constructor(modules: ServiceModules, genesis: Genesis, site: string) {
-    this.#modules = modules;
-    this.books = new Books(genesis, modules.keys.genesisHash);
-    this.site = new Site(site, this.books);
-  }
-
-  /** A gap in another chain does not stop a site that has started. A cut can leave one, and our share is unaffected. */
-  get refusal(): Refusal | null {
-    if (this.#otherChain !== null) {
-      const reason = `genesis.json has changed, but entries exist under ${this.#otherChain}. Put the original back.`;
-      return { status: 'wrong-genesis', reason };
-    }
-    const gaps = new Map(this.#gaps);
-    if (this.#deleted !== null) gaps.set(this.site.name, this.#deleted);
-    for (const [site, sequence] of gaps) {
-      if (this.#hasStarted && site !== this.site.name) continue;
-      const reason = `Entry ${sequence} of ${site} is missing. If it does not arrive, restore it from an export.`;
-      return { status: 'incomplete', reason };
-    }
-    return this.#hasStarted ? null : { status: 'starting', reason: 'The site is reading the chains.' };
+  constructor(modules: ServiceModules, options: ServiceOptions) {
+    const { keys, nodes, directory } = modules;
+    [this.#modules, this.#options, this.keys] = [modules, options, keys];
+    this.#chains = new Chains(keys, nodes, options.site);
+    this.site = new Site(
+      {
+        genesis: keys.genesis,
+        genesisHash: keys.genesisHash,
+        hasKey: (key) => directory.privateKeyOf(key) !== undefined,
+        seal: (body) => keys.seal(body, this.#privateKey(body.key)),
+        random: Math.random,
+      },
+      options.site,
+    );
   }
 
   get status(): Status {
-    const { refusal } = this;
-    if (refusal !== null && refusal.status !== 'starting') return refusal.status;
-    if (this.site.replica.violations.has(this.site.name)) return 'faulty';
-    if (this.site.isForked) return 'forked';
-    if (!this.#hasStarted) return 'starting';
-    const isLate = performance.now() - Math.min(this.#appendingSince, this.#unreadSince) > PAUSED_AFTER_MS;
-    return isLate || this.site.replica.waiting.has(this.site.name) ? 'paused' : 'serving';
+    return this.site.statusAt(performance.now());
   }
 
-  /** Never ends. The process has no state of its own, so it may be killed at any moment. */
+  /** Never ends. An error that is not the lattice's, such as a full disk of the archive, ends the process. */
   async run(): Promise<void> {
-    await Promise.all([this.#follow(), this.#beat()]);
+    const every = async (ms: number, turn: () => unknown): Promise<never> => {
+      for (;;) await Promise.all([turn(), pause(ms)]);
+    };
+    await Promise.all([
+      every(TICK_MS, () => this.#tick()),
+      every(UPKEEP_EVERY_MS, () => this.#upkeep().catch(this.#failed)),
+    ]);
   }
 
-  /** @returns the decision about its id, which may be about other content; null: none within `waitMs` */
-  submit(transfer: Transfer, waitMs: number): Promise<Decision | null> {
-    const known = this.books.decisionOf(transfer.id);
-    if (known !== undefined) return Promise.resolve(known);
+  /** Steps the core, and resolves when `isDone` or after `waitMs`. */
+  submit(
+    input: Extract<Input, { type: 'submit' | 'order' }>,
+    waitMs: number,
+    isDone: () => boolean,
+  ): Promise<void> {
     return new Promise((resolve) => {
-      const end = (decision: Decision | null): void => {
+      const end = (): void => {
         clearTimeout(timer);
-        this.#decisions.off(transfer.id, end);
-        resolve(decision);
+        this.events.off('advanced', check);
+        resolve();
       };
-      const timer = setTimeout(end, waitMs, null);
-      this.#decisions.on(transfer.id, end);
-      this.#step({ type: 'submit', transfer });
+      const check = (): void => (isDone() ? end() : undefined);
+      const timer = setTimeout(end, waitMs);
+      this.events.on('advanced', check);
+      this.#step(input);
+      check();
     });
   }
 
-  receiptOf({ id, from, to, amount, sequence, hash }: Decision): Signed {
-    const body = { signer: this.site.name, transfer: { id, from, to, amount }, sequence, entry: hash };
-    return this.#modules.keys.sign('receipt', body, this.#modules.privateKey);
+  hasKey(publicKey: string): boolean {
+    return this.#modules.directory.privateKeyOf(publicKey) !== undefined;
   }
 
-  #step(input: Input): void {
-    for (const effect of this.site.step(input)) {
-      // An unexpected error of the append ends the process.
-      if (effect.type === 'append') void this.#append(effect.body);
-      else this.#decisions.emit(effect.decision.id, effect.decision);
-    }
+  /** How many of these witnesses it cannot find. */
+  async countUnknown(witnesses: readonly string[]): Promise<number> {
+    const found = await Promise.allSettled(witnesses.map((one) => this.#modules.nodes.named(one)));
+    return found.filter(({ status }) => status === 'rejected').length;
   }
 
-  async #append(body: EntryBody): Promise<void> {
-    const { chains, keys, privateKey } = this.#modules;
-    this.#appendingSince = performance.now();
-    const final = await chains.append(body, keys.sign('entry', body, privateKey), this.#failed);
-    [this.#appendingSince, this.#trouble] = [Infinity, null];
-    this.#step({ type: 'appended', sequence: body.sequence, final });
-  }
-
-  async #follow(): Promise<never> {
-    const { books, site } = this;
-    const applied = (): number => books.sites.reduce((count, name) => count + books.headOf(name).sequence, 0);
-    for (;;) {
-      const before = applied();
-      try {
-        if (performance.now() >= this.#scan.dueAt) await this.#scanLattice();
-        let hasUnread = false;
-        const gaps = new Map<string, number>();
-        for (const name of books.sites.filter((one) => !site.replica.violations.has(one))) {
-          // A chain that waits for another one needs only its heartbeat, which lies behind all entries.
-          const isWaiting = site.replica.waiting.has(name);
-          const read = await this.#modules.chains.read(
-            name,
-            isWaiting ? SEQUENCE_MAX : books.headOf(name).sequence + 1,
-          );
-          this.#step(read);
-          if (read.missing !== undefined) gaps.set(name, read.missing);
-          hasUnread ||= isWaiting || read.heartbeat === undefined;
-        }
-        [this.#unreadSince, this.#gaps] = [Infinity, gaps];
-        if (hasUnread && applied() > before) continue;
-        this.#hasStarted ||= gaps.size === 0;
-      } catch (error) {
-        this.#unreadSince = Math.min(this.#unreadSince, performance.now());
-        this.#failed(error);
-      }
-      this.#logChanges();
-      await pause(READ_EVERY_MS);
-    }
-  }
-
-  /** Looks for what following the chains cannot show. Each call checks the next part of our chain, in a circle. */
-  async #scanLattice(): Promise<void> {
-    const { chains } = this.#modules;
-    this.#otherChain = await chains.chainOfOtherGenesis();
-    const { from } = this.#scan;
-    const head = this.books.headOf(this.site.name).sequence;
-    const to = Math.min(head, from + SLOTS_PER_SCAN - 1);
-    this.#deleted = await chains.firstMissing(this.site.name, from, to);
-    this.#scan = {
-      from: this.#deleted ?? (to < head ? to + 1 : 1),
-      dueAt: performance.now() + SCAN_EVERY_MS,
+  /** All receipts of an entry share one signature. */
+  receiptOf({ entry: { hash, sealed }, index }: Place, state: State): Receipt {
+    const { header, operations } = sealed;
+    const signed = this.#receipts.get(hash) ?? {
+      statement: this.sign('receipt', header, state),
+      tree: treeOf(operations),
+    };
+    this.#receipts.set(hash, signed);
+    return {
+      ...signed.statement,
+      operation: operations[index] ?? '',
+      index,
+      path: pathOf(signed.tree, index),
     };
   }
 
-  async #beat(): Promise<never> {
-    const { name } = this.site;
-    for (;;) {
-      if (this.status === 'serving')
-        await this.#modules.chains.beat(name, this.books.headOf(name).sequence).catch(this.#failed);
-      await pause(HEARTBEAT_EVERY_MS);
+  sign(kind: 'receipt' | 'head' | 'checkpoint', payload: string, { key, authority }: State): Statement {
+    return {
+      payload,
+      signature: this.keys.sign(kind, payload, this.#privateKey(key)),
+      ...(authority && { authority }),
+    };
+  }
+
+  #step(input: Input): void {
+    for (const effect of this.site.step(input, performance.now(), Date.now())) void this.#perform(effect);
+  }
+
+  async #perform(effect: Effect): Promise<void> {
+    switch (effect.type) {
+      case 'call': {
+        const reading = await this.#chains.call(effect).catch(this.#failed);
+        return this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
+      }
+      case 'publish':
+        while ((await this.#chains.publish(effect.entry, effect.copies).catch(this.#failed)) === null)
+          await pause(TICK_MS);
+        return this.#step({ type: 'published', sequence: effect.entry.sequence });
+      case 'read':
+        return this.#read(effect.site);
+      case 'advanced':
+        return void this.events.emit('advanced', effect.entry);
+      case 'checkpoint':
+        return void (await (this.#archiving = this.#archiving.then(() => this.#archive(effect))));
     }
   }
 
-  readonly #failed = (error: unknown): void => {
+  #tick(): void {
+    this.#step({ type: 'tick' });
+    this.#logChanges();
+  }
+
+  /** Asks the nodes in turn, so that one that is behind or frozen only slows it down. */
+  async #read(site: string): Promise<void> {
+    const { clients } = this.#modules.nodes;
+    const reads = this.#reads.get(site) ?? { asked: new Map<LatticeClient, number>(), turn: 0 };
+    this.#reads.set(site, reads);
+    if (
+      this.#restoring.has(site) ||
+      performance.now() - Math.max(-Infinity, ...reads.asked.values()) < SLOW_READ_MS
+    )
+      return;
+    const idle = clients.filter((one) => !reads.asked.has(one));
+    const client = idle[(reads.turn += 1) % idle.length];
+    if (client === undefined) return;
+    const head = (): number => this.site.books.get(site)?.state.head.sequence ?? 0;
+    const before = head();
+    reads.asked.set(client, performance.now());
+    try {
+      const entries = await this.#chains.read(client, site, before + 1, (sequence) => sequence <= head());
+      this.#step({ type: 'read', site, entries });
+      // The entries before a gap may have gone to the archive.
+      if (entries.some(({ sequence }) => sequence > head() + 1)) await this.#restore(client, site);
+    } catch (error) {
+      this.#failed(error);
+    }
+    reads.asked.delete(client);
+    if (head() >= before + PAGE) await this.#read(site);
+  }
+
+  async #restore(client: LatticeClient, site: string): Promise<void> {
+    const known = this.site.books.get(site)?.state;
+    if (known === undefined || this.#restoring.has(site)) return;
+    this.#restoring.add(site);
+    const book = await this.#chains.restore(client, known).finally(() => this.#restoring.delete(site));
+    if (typeof book !== 'number') this.#step({ type: 'checkpoint', book });
+    else if (site === this.site.name) this.#step({ type: 'gap', sequence: book });
+  }
+
+  async #archive({ snapshot, segments }: Checkpoint): Promise<void> {
+    const { state } = snapshot;
+    for (const entries of segments) await archive(this.#options.archive, state.site, entries);
+    if (this.hasKey(state.key))
+      this.#checkpoint = {
+        state,
+        signed: this.sign('checkpoint', JSON.stringify(snapshot), state),
+        isNew: true,
+      };
+  }
+
+  /** Stores the checkpoint, which lets older entries go. Then it checks the next page of our chain, in a circle. */
+  async #upkeep(): Promise<void> {
+    const [checkpoint, { book }] = [this.#checkpoint, this.site];
+    if (book === undefined || !this.site.hasStarted || this.status.status === 'forked') return;
+    if (checkpoint !== null) {
+      const result = await this.#chains.keepCheckpoint(checkpoint.state, checkpoint.signed, checkpoint.isNew);
+      if (result === 'behind') return;
+      checkpoint.isNew = false;
+      if (result === 'repaired') this.#repaired('checkpoint', checkpoint.state.head);
+    }
+    const page = book.entries.filter(({ sequence }) => sequence >= this.#scrubFrom).slice(0, PAGE);
+    this.#scrubFrom = page.length < PAGE ? 0 : (page.at(-1)?.sequence ?? 0) + 1;
+    if (page.length === 0) return;
+    const { lost, contested } = await this.#chains.scrub(page, book.state.key);
+    if (contested[0] !== undefined) return this.#step({ type: 'forked', sequence: contested[0].sequence });
+    // Meanwhile a checkpoint may have replaced some.
+    for (const entry of lost.filter((one) => this.site.book?.entries.includes(one))) {
+      await this.#chains.publish(entry, quorumOf(book.state.witnesses.length));
+      this.#repaired('entry', entry);
+    }
+  }
+
+  #repaired(what: string, { sequence }: Pick<Kept, 'sequence'>): void {
+    this.#modules.logger.warn('a missing or overwritten value was written again', { what, sequence });
+    this.events.emit('repaired');
+  }
+
+  #privateKey(publicKey: string) {
+    const key = this.#modules.directory.privateKeyOf(publicKey);
+    if (key === undefined) throw new Error(`no key file has ${publicKey}`);
+    return key;
+  }
+
+  readonly #failed = (error: unknown): null => {
     if (!(error instanceof LatticeError)) throw error;
     this.#trouble = error.message;
+    return null;
   };
 
   #logChanges(): void {
-    const { status, site, books } = this;
-    const frozen = books.sites.filter((name) => !site.isReachable(name));
-    const violations = [...site.replica.violations.values()];
-    const reason = this.refusal?.reason;
-    const missing = Object.fromEntries([...this.#gaps].filter(([name]) => frozen.includes(name)));
-    const state = JSON.stringify([status, reason, frozen, missing, violations]);
-    if (state === this.#logged) return;
-    this.#logged = state;
-    const needsOperator = ['forked', 'incomplete', 'wrong-genesis'].includes(status) || violations.length > 0;
-    const level = needsOperator ? 'error' : status === 'serving' ? 'info' : 'warn';
-    const trouble = status === 'serving' ? null : this.#trouble;
-    const sequence = books.headOf(site.name).sequence;
-    this.#modules.logger.log(level, 'status changed', {
-      status,
-      reason,
-      sequence,
-      frozen,
-      missing,
-      violations,
-      trouble,
-    });
+    const { site, status } = this;
+    const unreachable = [...site.books.keys()].filter((name) => !site.isReachable(name));
+    const facts = {
+      ...status,
+      witnesses: site.proposer.reachable,
+      unreachable,
+      troubles: [...site.troubles.values()],
+    };
+    if (JSON.stringify(facts) === this.#logged) return;
+    this.#logged = JSON.stringify(facts);
+    const needsOperator =
+      ['incomplete', 'no-key', 'forked'].includes(status.status) || site.troubles.size > 0;
+    const level = needsOperator ? 'error' : status.status === 'paused' ? 'warn' : 'info';
+    this.#modules.logger.log(level, 'status changed', { ...facts, lastError: this.#trouble });
+    this.#trouble = null;
   }
 }

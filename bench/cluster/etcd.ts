@@ -52,6 +52,8 @@ export async function startEtcd(sandbox: Sandbox, { proxy, detached }: EtcdOptio
       'initial-advertise-peer-urls': urlOf(memberOf(dialled, i)),
       'initial-cluster': dialled.map((peer, member) => `m${member}=${urlOf(peer)}`).join(','),
       logger: 'zap',
+      // A batch of 1,000 transfers.
+      'max-txn-ops': '3000',
     };
     const args = Object.entries(flags).flatMap(([flag, value]) => [`--${flag}`, value]);
     return sandbox.adopt(spawn('etcd', args, { stdio: 'ignore', detached }));

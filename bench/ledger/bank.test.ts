@@ -11,13 +11,14 @@ it.each([
     name: 'fake',
     pids: [],
     balances: async () => balances,
-    pay: async (_side, { from, to, amount }) => {
-      count += 1;
-      if (count % 10 === 0) return false;
-      if (count !== lost)
-        balances.set(from, (balances.get(from) ?? 0) - amount).set(to, (balances.get(to) ?? 0) + amount);
-      return true;
-    },
+    pay: async (_side, batch) =>
+      batch.map(({ from, to, amount }) => {
+        count += 1;
+        if (count % 10 === 0) return false;
+        if (count !== lost)
+          balances.set(from, (balances.get(from) ?? 0) - amount).set(to, (balances.get(to) ?? 0) + amount);
+        return true;
+      }),
   });
   await payers.drive(SIDES, () => count < 100);
   expect(await payers.matches('north', sides)).toBe(matches);

@@ -3,7 +3,7 @@ import { randomInt } from 'node:crypto';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 
-/** With 64 clients, two or three of 100 transfers meet another one on an account. */
+/** With 64 single clients, two or three of 100 transfers meet another one on an account. */
 export const ACCOUNTS = Array.from({ length: 10_000 }, (_, i) => `a${i}`);
 /** Of each account, in centavos. No run exhausts it. */
 export const OPENING_BALANCE = 1_000_000_000;
@@ -11,7 +11,8 @@ export const SIDES = ['north', 'south'] as const;
 export type Side = (typeof SIDES)[number];
 
 const AMOUNT_MAX = 10_000;
-const CLIENTS_PER_SIDE = 32;
+/** With single transfers, and with batches. */
+const CLIENTS_PER_SIDE = { single: 32, batches: 8 };
 const WAITING = { everyMs: 200, budgetMs: 30_000 };
 
 export interface Transfer {
@@ -25,8 +26,8 @@ export interface Bank {
   readonly name: string;
   /** of all its processes */
   readonly pids: readonly (number | undefined)[];
-  /** @returns whether the answer says settled. @throws if the outcome is unknown */
-  pay(side: Side, transfer: Transfer): Promise<boolean>;
+  /** @returns for each whether the answer says settled. @throws if an outcome is unknown */
+  pay(side: Side, batch: readonly Transfer[]): Promise<readonly boolean[]>;
   /** By account, as this side has them now. */
   balances(side: Side): Promise<ReadonlyMap<string, number>>;
 }
@@ -47,25 +48,34 @@ export function sideOf(server: number): Side {
 export class Payers {
   readonly bank: Bank;
   readonly #settled: Record<Side, Transfer[]> = { north: [], south: [] };
+  readonly #batch: number;
   #sent = 0;
 
-  constructor(bank: Bank) {
-    this.bank = bank;
+  /** @param batch transfers in one request */
+  constructor(bank: Bank, batch = 1) {
+    [this.bank, this.#batch] = [bank, batch];
   }
 
-  /** Runs 32 clients on each of these sides. @param goesOn is asked before each transfer */
+  /** Runs the clients of these sides. @param goesOn is asked before each request */
   async drive(sides: readonly Side[], goesOn: () => boolean): Promise<Figures> {
     const startedAt = performance.now();
     const latenciesMs: number[] = [];
-    const client = async (side: Side): Promise<void> => {
+    const length = CLIENTS_PER_SIDE[this.#batch > 1 ? 'batches' : 'single'];
+    const client = async (side: Side, number: number): Promise<void> => {
+      // Batches on shared accounts would nearly always conflict on etcd. So each of their clients has its own.
+      const place = SIDES.indexOf(side) * length + number;
+      const accounts = ACCOUNTS.filter((_, i) => this.#batch === 1 || i % (SIDES.length * length) === place);
       while (goesOn()) {
-        const [transfer, sentAt] = [this.#newTransfer(side), performance.now()];
-        if (!(await this.bank.pay(side, transfer))) continue;
-        latenciesMs.push(performance.now() - sentAt);
-        this.#settled[side].push(transfer);
+        const batch = Array.from({ length: this.#batch }, () => this.#newTransfer(side, accounts));
+        const sentAt = performance.now();
+        const settled = await this.bank.pay(side, batch);
+        for (const transfer of batch.filter((_, i) => settled[i])) {
+          latenciesMs.push(performance.now() - sentAt);
+          this.#settled[side].push(transfer);
+        }
       }
     };
-    await Promise.all(sides.flatMap((side) => Array.from({ length: CLIENTS_PER_SIDE }, () => client(side))));
+    await Promise.all(sides.flatMap((side) => Array.from({ length }, (_, i) => client(side, i))));
     const perSecond = (1_000 * latenciesMs.length) / (performance.now() - startedAt);
     const msAt = (share: number): number => (perSecond === 0 ? NaN : quantile(latenciesMs, share));
     return { perSecond, p50Ms: msAt(0.5), p99Ms: msAt(0.99) };
@@ -88,11 +98,15 @@ export class Payers {
     }
   }
 
-  #newTransfer(side: Side): Transfer {
-    const from = randomInt(ACCOUNTS.length);
-    const to = (from + randomInt(1, ACCOUNTS.length)) % ACCOUNTS.length;
+  #newTransfer(side: Side, accounts: readonly string[]): Transfer {
+    const at = randomInt(accounts.length);
+    const [from = '', to = ''] = [
+      accounts[at],
+      accounts[(at + randomInt(1, accounts.length)) % accounts.length],
+    ];
     this.#sent += 1;
-    return { id: `${side}.t${this.#sent}`, from: `a${from}`, to: `a${to}`, amount: randomInt(1, AMOUNT_MAX) };
+    const id = `${side}.${Math.ceil(Date.now() / 1_000) + 30}.t${this.#sent}`;
+    return { id, from, to, amount: randomInt(1, AMOUNT_MAX) };
   }
 }
 

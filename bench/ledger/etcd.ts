@@ -1,13 +1,12 @@
 /**
- * Transfers as transactions on etcd. One request reads both balances. A second one writes them and the id, if neither
- * has changed and the id is unused. A conflict repeats both.
+ * Batches of transfers as transactions on etcd. One request reads all their balances. A second one writes them and the
+ * ids, if none has changed and the ids are unused. A conflict repeats both.
  */
 import { memberOf } from '../cluster/contender.ts';
 import { base64, type Etcd } from '../cluster/etcd.ts';
 import { ACCOUNTS, OPENING_BALANCE, sideOf, until, type Bank, type Side } from './bank.ts';
 
-/** etcd takes 128 operations in one transaction. */
-const PUTS_PER_TRANSACTION = 100;
+const PUTS_PER_TRANSACTION = 1_000;
 
 /** Keys and values are in base64, and 64-bit numbers are strings. */
 interface Range {
@@ -41,25 +40,36 @@ export async function openEtcdBank(etcd: Etcd, signal: AbortSignal): Promise<Etc
   return {
     name: 'etcd',
     pids: etcd.servers.map(({ pid }) => pid),
-    pay: async (side, { id, from, to, amount }) => {
-      const reads = { success: [from, to].map((key) => ({ request_range: { key: base64(key) } })) };
+    pay: async (side, batch) => {
+      const accounts = [...new Set(batch.flatMap(({ from, to }) => [from, to]))];
+      const reads = { success: accounts.map((key) => ({ request_range: { key: base64(key) } })) };
+      const send =
+        batch.length > 1
+          ? (body: object) => postLong(side, 'txn', body)
+          : (body: object) => transact(side, body);
       for (;;) {
-        const read = (await transact(side, reads).catch(() => null)) as {
+        const read = (await send(reads).catch(() => null)) as {
           readonly responses: readonly { readonly response_range: Range }[];
         } | null;
         // Without a quorum the read times out. Nothing was written.
-        if (read === null) return false;
+        if (read === null) return batch.map(() => false);
         const held = read.responses.flatMap(({ response_range: range }) => range.kvs);
-        const [payer = 0, payee = 0] = held.map(({ value }) => Number(atob(value)));
-        if (payer < amount) return false;
-        const written = (await transact(side, {
+        const balances = new Map(held.map(({ key, value }) => [atob(key), Number(atob(value))]));
+        const settled = batch.map(({ from, to, amount }) => {
+          const left = (balances.get(from) ?? 0) - amount;
+          return left >= 0 && balances.set(from, left).set(to, (balances.get(to) ?? 0) + amount).size > 0;
+        });
+        const written = (await send({
           compare: [
             ...held.map(({ key, mod_revision }) => ({ key, target: 'MOD', mod_revision })),
-            { key: base64(id), target: 'CREATE', create_revision: 0 },
+            ...batch.map(({ id }) => ({ key: base64(id), target: 'CREATE', create_revision: 0 })),
           ],
-          success: [put(from, payer - amount), put(to, payee + amount), put(id, { from, to, amount })],
+          success: [
+            ...Array.from(balances, ([key, value]) => put(key, value)),
+            ...batch.map(({ id, ...rest }) => put(id, rest)),
+          ],
         })) as { readonly succeeded?: true };
-        if (written.succeeded === true) return true;
+        if (written.succeeded === true) return settled;
       }
     },
     balances: async (side) => {

@@ -18,13 +18,14 @@ import { EtcdLinks } from './etcd-links.ts';
 import { openEtcdBank } from './etcd.ts';
 import { startSites } from './sites.ts';
 
-const MEASURES = { connected, partition, restart } as const;
+const MEASURES = { connected, batches, partition, restart } as const;
 /** The warm-up lasts as long as this many turns. */
 const WARM_TURNS = 1.5;
 
 interface Options {
   readonly rounds: number;
   readonly seconds: number;
+  readonly batch: number;
   readonly transfers: number;
   readonly only: readonly string[];
 }
@@ -35,7 +36,8 @@ export const ledger: Suite<Options> = {
   options: [
     whole('--rounds <n>', 'turns of each system; the median counts', 1, 100).default(3),
     whole('--seconds <n>', 'of one turn', 1, 600).default(4),
-    whole('--transfers <n>', 'settled before the restart', 1, 1e6).default(100_000),
+    whole('--batch <n>', 'transfers in a request of the measure batches', 2, 1_000).default(100),
+    whole('--transfers <n>', 'settled before the restart', 1, 1e7).default(100_000),
     onlyOption(Object.keys(MEASURES)),
   ],
   run,
@@ -56,14 +58,24 @@ async function run(options: Options, { sandbox, signal, progress }: Context): Pr
   return rows;
 }
 
-async function connected(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
+function batches(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
+  return connected(build, sandbox, options, options.batch);
+}
+
+async function connected(
+  build: Build,
+  sandbox: Sandbox,
+  options: Options,
+  batch = 1,
+): Promise<readonly Row[]> {
   const nodes = await startNodes(build, SERVERS, sandbox);
   const urls = nodes.map(({ ports }) => urlOf(ports));
   const sites = await startSites(urls, sandbox);
   const etcd = await openEtcdBank(await startEtcd(sandbox), sandbox.signal);
-  const rows = await compare([sites, etcd], { connected: SIDES }, options, sandbox.signal);
+  const name = batch === 1 ? 'connected' : `batches of ${batch}`;
+  const rows = await compare([sites, etcd], { [name]: SIDES }, { ...options, batch }, sandbox.signal);
   const pids = [...sites.pids, ...nodes.map(({ child }) => child.pid)];
-  return [...rows, ...memoryRows('connected', pids, sites, etcd)];
+  return [...rows, ...memoryRows(name, pids, sites, etcd)];
 }
 
 async function partition(build: Build, sandbox: Sandbox, options: Options): Promise<readonly Row[]> {
@@ -74,7 +86,7 @@ async function partition(build: Build, sandbox: Sandbox, options: Options): Prom
   const clients = urls.map(clientOf);
   const etcdLinks = new EtcdLinks();
   try {
-    const sites = await startSites(urls, sandbox);
+    const sites = await startSites(urls, sandbox, true);
     const etcd = await openEtcdBank(
       await startEtcd(sandbox, { proxy: (port) => etcdLinks.add(port) }),
       signal,
@@ -86,12 +98,11 @@ async function partition(build: Build, sandbox: Sandbox, options: Options): Prom
     const sides = new Map(cluster.nodes.map(({ name }, i) => [name, sideOf(i)]));
     cluster.links.impose(({ from, to }) => (sides.get(from) === sides.get(to) ? null : { silence: 'both' }));
     etcdLinks.cut();
-    const untilCut = async (): Promise<void> => {
-      for (const bank of [sites, etcd]) await until(`${bank.name} is cut`, () => bank.isCut(), signal);
-    };
+    // Ours is cut if each side's balances lack the other's transfers, which `compare` checks.
+    const untilCut = (): Promise<void> => until('etcd is cut', () => etcd.isCut(), signal);
     await untilCut();
     const groups = { 'cut, side of two': ['north'], 'cut, side of three': ['south'] } as const;
-    const rows = await compare([sites, etcd], groups, options, signal);
+    const rows = await compare([sites, etcd], groups, { ...options, batch: 1 }, signal);
     const memory = memoryRows(
       'cut',
       [...sites.pids, ...cluster.nodes.flatMap(({ pid }) => pid ?? [])],
@@ -107,12 +118,16 @@ async function partition(build: Build, sandbox: Sandbox, options: Options): Prom
   }
 }
 
-async function restart(build: Build, sandbox: Sandbox, { transfers }: Options): Promise<readonly Row[]> {
+async function restart(
+  build: Build,
+  sandbox: Sandbox,
+  { transfers, batch }: Options,
+): Promise<readonly Row[]> {
   const urls = (await startNodes(build, SERVERS, sandbox)).map(({ ports }) => urlOf(ports));
   const sites = await startSites(urls, sandbox);
-  const payers = new Payers(sites);
+  const payers = new Payers(sites, batch);
   let left = transfers;
-  await payers.drive(SIDES, () => left-- > 0);
+  await payers.drive(SIDES, () => (left -= batch) >= 0);
   await payers.verify(SIDES, sandbox.signal);
   const { ms, pid } = await sites.restart('north');
   const rows = [
@@ -132,10 +147,10 @@ async function restart(build: Build, sandbox: Sandbox, { transfers }: Options): 
 async function compare(
   banks: readonly [ours: Bank, etcd: Bank],
   groups: Readonly<Record<string, readonly Side[]>>,
-  { rounds, seconds }: Options,
+  { rounds, seconds, batch }: Options,
   signal: AbortSignal,
 ): Promise<readonly Row[]> {
-  const all = banks.map((bank) => new Payers(bank));
+  const all = banks.map((bank) => new Payers(bank, batch));
   const turns: { readonly bank: Bank; readonly group: string; readonly figures: Figures }[] = [];
   for (let round = 0; round <= rounds; round += 1) {
     for (const payers of all) {

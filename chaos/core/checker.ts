@@ -23,7 +23,7 @@ type Share = <T extends Pick<Checking, 'add'>>(kind: new (nodes: readonly string
 
 export interface Checking {
   add(op: Op): void;
-  /** Called once, after the last operation. */
+  /** Called once, after the last operation, unless the checker says that it may be asked earlier. */
   verdict(): Finding;
 }
 

@@ -1,4 +1,4 @@
-/** A lab for a caller of the nemesis outside a run, such as a benchmark or the control room. It gives no verdict. */
+/** A lab for a caller of the nemesis outside a run, such as a benchmark. It gives no verdict. */
 import type { Injector } from './fault-kind.ts';
 import { History } from './history/history.ts';
 import type { Lab } from './lab.ts';

@@ -25,8 +25,8 @@ export class Loops {
     this.#time = time;
   }
 
-  /** @param offsetMs delay before the first turn, to stagger similar loops */
-  every(everyMs: number, offsetMs: number, turn: () => Promise<void>): void {
+  /** @param everyMs a function is asked at each turn. @param offsetMs before the first, to stagger similar loops */
+  every(everyMs: number | (() => number), offsetMs: number, turn: () => Promise<void>): void {
     // A turn that fails is reported by `stop`.
     this.#loop(this.#generation, everyMs, offsetMs, turn).catch(() => undefined);
   }
@@ -48,13 +48,13 @@ export class Loops {
 
   async #loop(
     generation: number,
-    everyMs: number,
+    everyMs: number | (() => number),
     offsetMs: number,
     turn: () => Promise<void>,
   ): Promise<void> {
     await this.#time.wait(offsetMs);
     while (generation === this.#generation) {
-      const next = this.#time.wait(everyMs);
+      const next = this.#time.wait(typeof everyMs === 'number' ? everyMs : everyMs());
       const turning = turn();
       this.#turns.add(turning);
       await turning;

@@ -78,12 +78,14 @@ export const TRANSLATIONS: Translations = {
     'um nó restaurado não substitui escritas que esqueceu',
   'a node whose P2P fails to start says so, and serves': 'um nó cujo P2P não inicia informa isso, e atende',
   'no balance of the ledger is ever below zero': 'nenhum saldo do livro-razão fica abaixo de zero',
-  'a transfer id has one outcome, at every site and time':
-    'um id de transferência tem um só resultado, em qualquer site e momento',
-  'every site has each settled transfer exactly once, and no other money':
-    'cada site tem cada transferência liquidada exatamente uma vez, e nenhum outro dinheiro',
-  'both sides of a cut settle payments, and nothing is pending after the heal':
-    'os dois lados de um corte liquidam pagamentos, e nada fica pendente após o reparo',
+  'a transfer id has one outcome, at every process and time':
+    'um id de transferência tem um só resultado, em qualquer processo e momento',
+  'the ledger has each settled transfer exactly once, and no other money':
+    'o livro-razão tem cada transferência liquidada exatamente uma vez, e nenhum outro dinheiro',
+  'no payment settles after its deadline, and its receipt says when it did':
+    'nenhum pagamento é liquidado após seu prazo, e o comprovante diz quando foi',
+  'a site settles payments while one of its processes reaches a quorum, and none stays pending':
+    'um site liquida pagamentos enquanto um de seus processos alcança um quórum, e nenhum fica pendente',
 
   // scenarios
   'keeps the machine at a load of forty for a minute: all nodes converge afterwards':
@@ -136,8 +138,10 @@ export const TRANSLATIONS: Translations = {
     'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
   'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost':
     'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
-  'payers overspend and repeat ids under a cut, kills, a cloned ledger and a restored node':
-    'pagadores gastam além do saldo e repetem ids sob um corte, quedas, um livro-razão clonado e um nó restaurado',
+  'payers overspend and repeat ids under a sample of the single failures: both sites go on paying':
+    'pagadores gastam além do saldo e repetem ids sob uma amostra das falhas isoladas: os dois sites seguem pagando',
+  'every single failure of a node, a lung, a ledger process or the link between the sites: both sites go on paying':
+    'cada falha isolada de um nó, de um pulmão, de um processo ou do enlace entre os sites: os dois seguem pagando',
   'the same payers under a cut, and a power loss of all nodes':
     'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
   "injects random faults for --duration, under the ledger's payers":
@@ -174,5 +178,6 @@ export const TRANSLATIONS: Translations = {
   'healed → all on P2P, new writes everywhere': 'falha desfeita → todos em P2P, novas escritas em todos',
   'killed → noticed by all other nodes': 'derrubado → percebido por todos os outros nós',
   'restarted → accepts requests': 'reiniciado → aceita requisições',
+  'longest pause at {site}: {failure}': 'maior pausa em {site}: {failure}',
   'a node': 'um nó',
 };

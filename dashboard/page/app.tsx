@@ -1,5 +1,5 @@
 /**
- * The page: a header, the stage with its three views, traffic and recovery below it, and controls and log beside it.
+ * The page: a header, the stage with its three views, traffic and pauses below it, and controls and log beside it.
  */
 import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 import { Controls } from './controls.tsx';
@@ -13,23 +13,23 @@ import { CALM_ABOVE } from './look.ts';
 import { PageContext } from './page-context.ts';
 import { ENGLISH } from './page-words.en.ts';
 import { PORTUGUESE } from './page-words.pt.ts';
-import { PaymentsView } from './payments.tsx';
+import { Pauses } from './pauses.tsx';
 import { useSettings } from './settings.ts';
 import { useShown } from './store.ts';
 import type { Room } from './store.ts';
-import { Stopwatch } from './stopwatch.tsx';
+import { Story } from './story.tsx';
 import { TableView } from './table-view.tsx';
 import { Toast } from './toast.tsx';
 import { TourStrip } from './tour.tsx';
 import { Traffic } from './traffic.tsx';
 
 const WORDS = { en: ENGLISH, pt: PORTUGUESE };
-const VIEWS = ['lattice', 'payments', 'table'] as const;
+const VIEWS = ['payments', 'lattice', 'table'] as const;
 
 export function App({ room }: { readonly room: Room }) {
   const { view, isStale } = useShown(room);
   const settings = useSettings();
-  const [tab, setTab] = useState<(typeof VIEWS)[number]>('lattice');
+  const [tab, setTab] = useState<(typeof VIEWS)[number]>('payments');
   const [selected, select] = useState<string | null>(null);
   const [search, setSearch] = useState('');
   const [isDrawing, setDrawing] = useState(false);
@@ -51,8 +51,7 @@ export function App({ room }: { readonly room: Room }) {
   // The tour opens the view that its story needs.
   const step = view?.tour?.steps.find(({ state }) => state === 'announced')?.name;
   useEffect(() => {
-    if (step === 'steady') setTab('lattice');
-    if (step === 'kill') setTab('payments');
+    if (step !== undefined) setTab(step === 'cutP2p' || step === 'cutHttp' ? 'lattice' : 'payments');
   }, [step]);
 
   if (view === null) return <p class="connecting">{words.connecting}</p>;
@@ -87,12 +86,12 @@ export function App({ room }: { readonly room: Room }) {
             {tab !== 'payments' && view.cluster.nodes.length > CALM_ABOVE && <Finder setSearch={setSearch} />}
             <TourStrip />
             {tab === 'lattice' && <Graph isDrawing={isDrawing} endDrawing={endDrawing} />}
-            {tab === 'payments' && <PaymentsView />}
+            {tab === 'payments' && <Story />}
             {tab === 'table' && <TableView />}
             {isDrawing && <p class="drawing-hint">{words.drawHint}</p>}
           </section>
           <Traffic />
-          <Stopwatch />
+          <Pauses />
           <Controls
             draw={() => {
               setTab('lattice');

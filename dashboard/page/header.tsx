@@ -1,4 +1,6 @@
-/** The header: the state of the cluster in one line, and the settings of the page. */
+/** The header: whether the sites pay and the state of the cluster, in one line, and the settings of the page. */
+import { useState } from 'preact/hooks';
+import type { RoomView } from '../room/model.ts';
 import { groupsOf } from '../room/groups.ts';
 import { usePage } from './page-context.ts';
 import type { Settings } from './settings.ts';
@@ -7,8 +9,16 @@ export function Header({ settings }: { readonly settings: Settings }) {
   const { view, words, isStale, act } = usePage();
   const isTouring = view.tour?.running === true;
   const other = settings.language === 'pt' ? 'en' : 'pt';
+  const [isAuditing, setAuditing] = useState(false);
+  const download = async (): Promise<void> => {
+    setAuditing(true);
+    const refusal = await act({ do: 'audit' });
+    setAuditing(false);
+    if (refusal === null)
+      Object.assign(document.createElement('a'), { href: 'room/evidence', download: '' }).click();
+  };
   return (
-    <header class="header">
+    <header class={`header${notPaying(view).length > 0 && !isStale ? ' is-down' : ''}`}>
       <h1>
         <Mark />
         <span class="brand">Aethel Lattice</span>
@@ -24,9 +34,14 @@ export function Header({ settings }: { readonly settings: Settings }) {
         >
           {isTouring ? words.stopTour : words.tour}
         </button>
-        <a class="button" href="room/evidence" download>
-          {words.evidence}
-        </a>
+        <button
+          type="button"
+          class="button"
+          disabled={isStale || isTouring || isAuditing}
+          onClick={() => void download()}
+        >
+          {isAuditing ? words.auditing : words.evidence}
+        </button>
         <button
           type="button"
           class="button is-quiet"
@@ -64,13 +79,20 @@ function Standing() {
         words.stale
       ) : (
         <>
-          <strong>{words.states(states)}</strong>
+          <strong>{view.books?.isClosed === false ? words.paying(notPaying(view)) : words.auditing}</strong>
+          <span>{words.states(states)}</span>
           <span>{words.answering(up.length, view.cluster.nodes.length)}</span>
           <span>{words.carries[carries]}</span>
         </>
       )}
     </p>
   );
+}
+
+function notPaying({ books }: RoomView): readonly string[] {
+  return books?.isClosed === false
+    ? books.sites.filter(({ isPaying }) => !isPaying).map(({ name }) => name)
+    : [];
 }
 
 function Mark() {

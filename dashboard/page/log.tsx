@@ -68,10 +68,13 @@ function toneOf(fact: LogFact): 'plain' | 'good' | 'warn' | 'bad' {
       return fact.proven ? 'plain' : 'warn';
     case 'tour':
       return fact.state === 'pass' ? 'good' : 'bad';
+    case 'paying':
+      return fact.isPaying ? 'good' : 'bad';
+    case 'audited':
+      return fact.verdict === 'pass' ? 'good' : fact.verdict === 'fail' ? 'bad' : 'warn';
     case 'conflict':
       return 'warn';
     case 'ended':
-    case 'recovered':
     case 'settled':
       return 'good';
   }

@@ -4,6 +4,7 @@ import { App } from './app.tsx';
 import { openRoom } from './store.ts';
 import './base.css';
 import './stage.css';
+import './story.css';
 import './panels.css';
 import './screens.css';
 

@@ -1,5 +1,6 @@
 /** The page in English. */
 import type { CutLung, FaultRequest, LogFact } from '../room/model.ts';
+import type { Situation } from '../room/situation.ts';
 import type { Figures } from './format.ts';
 import { describeFault } from './page-words.ts';
 import type { FaultWords, PageWords } from './page-words.ts';
@@ -16,6 +17,8 @@ const FAULT_WORDS: FaultWords = {
 
 const faultName = (one: FaultRequest): string => describeFault(one, FAULT_WORDS);
 
+const siteOf = (name: string): string => ({ north: 'North', south: 'South' })[name] ?? name;
+
 const nodesOf = (nodes: readonly string[]): string =>
   nodes.length === 1 ? (nodes[0] ?? '') : `${nodes.length} nodes`;
 
@@ -27,6 +30,9 @@ export const ENGLISH: PageWords = {
   tour: 'Start the tour',
   stopTour: 'Stop the tour',
   evidence: 'Evidence',
+  auditing: 'Auditing …',
+  paying: ([down, ...more]) =>
+    down === undefined ? 'Both sites pay' : more.length > 0 ? 'No site pays' : `${siteOf(down)} does not pay`,
   language: 'Mudar para português',
   theme: { dark: 'Light theme', light: 'Dark theme' },
   views: 'Views',
@@ -109,47 +115,47 @@ export const ENGLISH: PageWords = {
   perSecond: '/s',
   lastSeconds: (seconds) => `last ${seconds} s`,
   trafficLabel: (rate, failed) => `Payments per second, last two minutes: ${rate} settled, ${failed} late`,
-  recovery: 'Recovery',
-  recovering: 'recovering …',
-  noRecovery: 'No fault yet',
-  recoveredFrom: (what) => `after: ${what}`,
-  afterHeal: (what) => `after healing: ${what}`,
-  recoveryScale: 'Recovery times of this session',
+  longestPause: 'Longest pause in payments',
+  pauseMeans: 'The longest time between two settled payments, since the demo began.',
   log: 'Event log',
-  ledger: {
-    status: { serving: 'paying', paused: 'paused', forked: 'forked', faulty: 'faulty', silent: 'no answer' },
-    perSecond: 'settled/s',
-    without: (sites) => `without ${sites}`,
-    reportedBy: (site) => `Shares in R$, as ${site} reports them`,
-    account: 'Account',
-    frozen: 'frozen',
-    inTransit: 'In transit',
-    balance: 'Balance',
-    cut: 'Cut between sites',
+  story: {
+    now: wordSituation,
+    site: siteOf,
+    holds: 'holds',
+    machines: 'Nodes and ledger processes',
+    shared: 'serves both',
+    cut: 'cut',
+    process: (number) => `ledger ${number}`,
+    toggleProcess: (isKilled) => (isKilled ? 'start this process' : 'kill this process'),
+    waiting: (count) => `Not paying: ${count} payments are waiting`,
+    split: 'Cut between sites',
     join: 'Heal the cut',
-    spendTwice: 'Try to spend it twice',
+    spend: { far: 'Pay in the south', twice: 'Try to spend it twice' },
     invitation:
-      'Zeca will send his whole balance to two payees, at two sites at once. Try it during a cut, too.',
-    tries: (payer, money) => `${payer} has ${money}, and sends it twice:`,
-    attempt: (site, payee) => `At ${site}, to ${payee}`,
+      "Zeca's money is in the north. Let him pay in the south, or in both at once. Try it during a cut, too.",
+    tries: {
+      far: (money) => `Zeca has ${money} in the north, and pays it in the south:`,
+      twice: (money) => `Zeca has ${money}, and sends it at both sites at once:`,
+    },
     outcome: {
       pending: 'pending …',
-      settled: '✓ settled',
-      'no-funds': '✗ rejected: no funds',
-      'funds-unreachable': '✗ rejected: funds at an unreachable site',
-      'id-reused': '✗ error: the id is in use',
+      settled: 'settled',
+      'no-funds': 'refused: no funds',
+      'funds-unreachable': 'refused: his money is beyond the cut',
+      expired: 'refused: too late',
+      'id-reused': 'error: the id is in use',
+      archived: 'the outcome is in the archive',
     },
     receipt: 'Receipt',
-    valid: 'valid, checked without the network',
-    invalid: 'INVALID',
-    refill: (payer) => `${payer} then gets new money for the next try, as the table shows.`,
-    tally: (tally, { count, money }) =>
-      `Lowest balance or share: ${tally.lowest === null ? '–' : money(tally.lowest)}. ` +
-      `Spent twice: ${count(tally.spentTwice)}. Ids with two outcomes: ${count(tally.twoOutcomes)}. ` +
-      `Rejected:\u00a0${count(tally.rejected)}. Pending:\u00a0${count(tally.pending)}.`,
-    price:
-      'The price: a solvent payer can be refused during a cut, and a site pauses while one of its nodes is down. ' +
-      'A lying site is detected, not prevented. A site may lose at most one disk at a time.',
+    invalid: 'INVALID RECEIPT',
+    checked: 'Checked live, so far',
+    checks: {
+      'no-overdraft': 'No account is overdrawn',
+      'one-outcome': 'Each payment has one outcome',
+      'money-kept': 'No money appears or vanishes',
+      'in-time': 'None settles after its deadline',
+      'payments-go-on': 'No single failure stops a site',
+    },
   },
   node: 'Node',
   mode: 'Mode',
@@ -165,44 +171,53 @@ export const ENGLISH: PageWords = {
   step: {
     steady: () => ({
       title: 'Steady state',
-      hypothesis:
-        'Payers pay at every site. Gossip replicates the payments, and every node has the same state.',
-      shown: 'All nodes used P2P and had the same state. No payment was late.',
+      hypothesis: 'Payers pay at both sites. Every node has a copy of every payment.',
+      shown: 'Both sites paid, and all nodes had the same state.',
     }),
     cutP2p: () => ({
       title: 'P2P outage',
       hypothesis: 'P2P is cut on every node. HTTP takes over within seconds, and payments go on.',
-      shown: 'HTTP took over, and the nodes stayed in sync. No payment was late.',
+      shown: 'HTTP took over, and both sites went on paying.',
     }),
     cutHttp: () => ({
       title: 'HTTP outage',
       hypothesis: 'P2P is back, and HTTP between the nodes is cut. P2P carries on, and payments go on.',
-      shown: 'P2P carried on, and the nodes stayed in sync. No payment was late.',
+      shown: 'P2P carried on, and both sites went on paying.',
     }),
     kill: (node) => ({
-      title: 'Node failure',
-      hypothesis: `${node} is killed. Its site pauses until the node is back; the others keep paying.`,
-      shown: 'Only that site paused. It resumed when its node was back.',
+      title: 'A node dies',
+      hypothesis: `${node} is killed. The north needs only a majority of its nodes, so payments go on.`,
+      shown: 'Both sites went on paying. The node is back, and has caught up.',
+    }),
+    killLedger: () => ({
+      title: 'A ledger process dies',
+      hypothesis: "The process that settles the north's payments is killed. The other one takes over.",
+      shown: 'The other process took over, and both sites went on paying.',
     }),
     split: () => ({
       title: 'Cut between the sites',
-      hypothesis: 'The network splits in two. Each side keeps paying from the shares that it holds.',
-      shown: 'Both sides settled payments, and showed the shares of the other side as frozen.',
+      hypothesis: 'The country splits in two. Each side keeps paying from the money that it holds.',
+      shown: 'Both sides went on paying.',
+    }),
+    price: () => ({
+      title: 'The price',
+      hypothesis: 'Zeca has the money, but in the north. During the cut, the south must refuse him.',
+      shown: 'A solvent payer was refused. That is the price of never paying twice.',
     }),
     twice: () => ({
-      title: 'Spending twice',
+      title: 'No double spending',
       hypothesis: 'Zeca sends the same money on both sides of the cut. Only one payment settles.',
-      shown: 'One payment settled, with a valid receipt. The other was rejected.',
+      shown: 'One payment settled, and the other was refused. Both have a valid receipt.',
     }),
     heal: () => ({
       title: 'Recovery',
-      hypothesis: 'The cut is healed. The nodes catch up, and no share stays frozen.',
-      shown: 'All nodes have the same state, and no share is frozen.',
+      hypothesis: 'The cut is healed. The nodes catch up by themselves.',
+      shown: 'All nodes have the same state again.',
     }),
     audit: () => ({
       title: 'Audit',
-      hypothesis: 'A replay finds no overdraft, and the balances match what the payers were told.',
-      shown: 'No overdraft, no id settled twice, no payment lost or pending. All balances match.',
+      hypothesis: 'The books are closed. They match every answer that the payers got.',
+      shown: 'No overdraft, and no payment doubled, lost or pending. Evidence has the proof.',
     }),
   },
   verdict: {
@@ -219,8 +234,8 @@ export const ENGLISH: PageWords = {
     switch (detail.type) {
       case 'audited':
         return `${figures.count(detail.transfers)} settled payments`;
-      case 'failed-requests':
-        return `${figures.count(detail.count)} ${detail.count === 1 ? 'payment was' : 'payments were'} late`;
+      case 'pause':
+        return `longest pause ${figures.duration(detail.ms)}`;
       case 'stalled':
         return 'payments no longer settle';
       case 'violation':
@@ -232,6 +247,25 @@ export const ENGLISH: PageWords = {
   tourEnded: (passed, all) => `${passed} of ${all} hypotheses confirmed`,
   close: 'Close',
 };
+
+function wordSituation(situation: Situation, figures: Figures): string {
+  switch (situation.type) {
+    case 'well':
+      return 'Two sites settle payments. Each holds a part of the money, and goes on if any one machine fails.';
+    case 'down':
+      return `The ${situation.site} has settled nothing for ${figures.duration(situation.pauseMs)}. Payers wait.`;
+    case 'split':
+      return 'The sites cannot reach each other. Each goes on paying from the money that it holds.';
+    case 'nodes':
+      return `${nodesOf(situation.names)} ${situation.names.length === 1 ? 'is' : 'are'} out. Both sites go on paying.`;
+    case 'process':
+      return 'A ledger process is out. The other process of its site settles the payments.';
+    case 'lung':
+      return `${LUNGS[situation.lung]} is cut. The other lung carries the data, and both sites go on paying.`;
+    case 'closed':
+      return 'The books are closed for the audit. Payments resume in a moment, on a new ledger.';
+  }
+}
 
 function wordFact(fact: LogFact, figures: Figures): string {
   switch (fact.type) {
@@ -257,10 +291,10 @@ function wordFact(fact: LogFact, figures: Figures): string {
         ? `Fault verified: ${faultName(fact.request)}${dropped}`
         : `Fault not verified: ${faultName(fact.request)}`;
     }
-    case 'recovered':
-      return fact.after === 'fault'
-        ? `Writes reach every running node ${figures.duration(fact.tookMs)} after the fault began`
-        : `All nodes are up to date ${figures.duration(fact.tookMs)} after healing`;
+    case 'paying':
+      return `${siteOf(fact.site)} ${fact.isPaying ? 'pays again' : 'has stopped paying'}`;
+    case 'audited':
+      return `Audit: ${{ pass: 'passed', fail: 'FAILED' }[fact.verdict] ?? 'inconclusive'}. A new ledger starts.`;
     case 'reconciled':
       return `${nodesOf(fact.nodes)} received ${figures.count(fact.records)} missing records`;
     case 'conflict':

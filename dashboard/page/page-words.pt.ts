@@ -1,5 +1,6 @@
 /** The page in Brazilian Portuguese. */
 import type { CutLung, FaultRequest, LogFact } from '../room/model.ts';
+import type { Situation } from '../room/situation.ts';
 import type { Figures } from './format.ts';
 import { describeFault } from './page-words.ts';
 import type { FaultWords, PageWords } from './page-words.ts';
@@ -16,6 +17,8 @@ const FAULT_WORDS: FaultWords = {
 
 const faultName = (one: FaultRequest): string => describeFault(one, FAULT_WORDS);
 
+const siteOf = (name: string): string => ({ north: 'Norte', south: 'Sul' })[name] ?? name;
+
 /** With the verb that agrees with their number. */
 const nodesDo = (nodes: readonly string[], one: string, many: string): string =>
   nodes.length === 1 ? `${nodes[0]} ${one}` : `${nodes.length} nós ${many}`;
@@ -28,6 +31,13 @@ export const PORTUGUESE: PageWords = {
   tour: 'Iniciar o roteiro',
   stopTour: 'Parar o roteiro',
   evidence: 'Evidências',
+  auditing: 'Auditando …',
+  paying: ([down, ...more]) =>
+    down === undefined
+      ? 'Os dois sites pagam'
+      : more.length > 0
+        ? 'Nenhum site paga'
+        : `O ${siteOf(down)} não paga`,
   language: 'Switch to English',
   theme: { dark: 'Tema claro', light: 'Tema escuro' },
   views: 'Visões',
@@ -111,53 +121,47 @@ export const PORTUGUESE: PageWords = {
   lastSeconds: (seconds) => `últimos ${seconds} s`,
   trafficLabel: (rate, failed) =>
     `Pagamentos por segundo, últimos dois minutos: ${rate} liquidados, ${failed} atrasados`,
-  recovery: 'Recuperação',
-  recovering: 'recuperando …',
-  noRecovery: 'Nenhuma falha até agora',
-  recoveredFrom: (what) => `após: ${what}`,
-  afterHeal: (what) => `após desfazer: ${what}`,
-  recoveryScale: 'Tempos de recuperação desta sessão',
+  longestPause: 'Maior pausa nos pagamentos',
+  pauseMeans: 'O maior intervalo entre dois pagamentos liquidados, desde o início da demo.',
   log: 'Registro de eventos',
-  ledger: {
-    status: {
-      serving: 'pagando',
-      paused: 'em pausa',
-      forked: 'bifurcado',
-      faulty: 'com defeito',
-      silent: 'sem resposta',
-    },
-    perSecond: 'liquidados/s',
-    without: (sites) => `sem ${sites}`,
-    reportedBy: (site) => `Cotas em R$, segundo ${site}`,
-    account: 'Conta',
-    frozen: 'congelada',
-    inTransit: 'Em trânsito',
-    balance: 'Saldo',
-    cut: 'Separar os sites',
+  story: {
+    now: wordSituation,
+    site: siteOf,
+    holds: 'detém',
+    machines: 'Nós e processos do livro-razão',
+    shared: 'serve aos dois',
+    cut: 'corte',
+    process: (number) => `livro ${number}`,
+    toggleProcess: (isKilled) => (isKilled ? 'iniciar este processo' : 'derrubar este processo'),
+    waiting: (count) => `Parado: ${count} pagamentos aguardam`,
+    split: 'Separar os sites',
     join: 'Religar os sites',
-    spendTwice: 'Tentar gastar duas vezes',
+    spend: { far: 'Pagar no Sul', twice: 'Tentar gastar duas vezes' },
     invitation:
-      'Zeca enviará todo o saldo a dois recebedores, em dois sites ao mesmo tempo. Tente também num corte.',
-    tries: (payer, money) => `${payer} tem ${money} e os envia duas vezes:`,
-    attempt: (site, payee) => `Em ${site}, para ${payee}`,
+      'O dinheiro de Zeca está no Norte. Faça-o pagar no Sul, ou nos dois de uma vez. Tente também num corte.',
+    tries: {
+      far: (money) => `Zeca tem ${money} no Norte, e paga no Sul:`,
+      twice: (money) => `Zeca tem ${money}, e envia nos dois sites de uma vez:`,
+    },
     outcome: {
       pending: 'pendente …',
-      settled: '✓ liquidado',
-      'no-funds': '✗ rejeitado: sem saldo',
-      'funds-unreachable': '✗ rejeitado: saldo em site inalcançável',
-      'id-reused': '✗ erro: o id já está em uso',
+      settled: 'liquidado',
+      'no-funds': 'recusado: sem saldo',
+      'funds-unreachable': 'recusado: o dinheiro está além do corte',
+      expired: 'recusado: fora do prazo',
+      'id-reused': 'erro: o id já está em uso',
+      archived: 'o resultado está no arquivo',
     },
     receipt: 'Comprovante',
-    valid: 'válido, conferido sem a rede',
-    invalid: 'INVÁLIDO',
-    refill: (payer) => `Depois, ${payer} recebe um novo saldo, que a tabela mostra.`,
-    tally: (tally, { count, money }) =>
-      `Menor saldo ou cota: ${tally.lowest === null ? '–' : money(tally.lowest)}. ` +
-      `Gastos duplos: ${count(tally.spentTwice)}. Ids com dois resultados: ${count(tally.twoOutcomes)}. ` +
-      `Rejeitados:\u00a0${count(tally.rejected)}. Pendentes:\u00a0${count(tally.pending)}.`,
-    price:
-      'O preço: um pagador com saldo pode ser recusado durante um corte, e um site pausa enquanto um de seus nós ' +
-      'está parado. Um site que mente é detectado, não impedido. Um site pode perder no máximo um disco por vez.',
+    invalid: 'COMPROVANTE INVÁLIDO',
+    checked: 'Conferido ao vivo, até agora',
+    checks: {
+      'no-overdraft': 'Nenhuma conta fica negativa',
+      'one-outcome': 'Cada pagamento tem um resultado',
+      'money-kept': 'Nenhum dinheiro surge ou some',
+      'in-time': 'Nada é liquidado após o prazo',
+      'payments-go-on': 'Uma falha só não para um site',
+    },
   },
   node: 'Nó',
   mode: 'Modo',
@@ -173,43 +177,54 @@ export const PORTUGUESE: PageWords = {
   step: {
     steady: () => ({
       title: 'Estado estável',
-      hypothesis: 'Há pagamentos em todos os sites. O gossip os replica, e todos os nós têm o mesmo estado.',
-      shown: 'Todos os nós usaram P2P e tinham o mesmo estado. Nenhum pagamento atrasou.',
+      hypothesis: 'Há pagamentos nos dois sites. Cada nó tem uma cópia de cada pagamento.',
+      shown: 'Os dois sites pagaram, e todos os nós tinham o mesmo estado.',
     }),
     cutP2p: () => ({
       title: 'Queda do P2P',
       hypothesis: 'O P2P é cortado em todos os nós. O HTTP assume em segundos, e os pagamentos seguem.',
-      shown: 'O HTTP assumiu, e os nós seguiram em sincronia. Nenhum pagamento atrasou.',
+      shown: 'O HTTP assumiu, e os dois sites seguiram pagando.',
     }),
     cutHttp: () => ({
       title: 'Queda do HTTP',
       hypothesis: 'O P2P voltou, e o HTTP entre os nós é cortado. O P2P continua, e os pagamentos seguem.',
-      shown: 'O P2P continuou, e os nós seguiram em sincronia. Nenhum pagamento atrasou.',
+      shown: 'O P2P continuou, e os dois sites seguiram pagando.',
     }),
     kill: (node) => ({
       title: 'Queda de um nó',
-      hypothesis: `${node} é derrubado. Seu site pausa até o nó voltar; os outros continuam pagando.`,
-      shown: 'Só esse site pausou. Ele retomou quando o nó voltou.',
+      hypothesis: `${node} é derrubado. O Norte só precisa da maioria de seus nós, e os pagamentos seguem.`,
+      shown: 'Os dois sites seguiram pagando. O nó voltou e se atualizou.',
+    }),
+    killLedger: () => ({
+      title: 'Queda de um processo',
+      hypothesis: 'O processo que liquida os pagamentos do Norte é derrubado. O outro assume.',
+      shown: 'O outro processo assumiu, e os dois sites seguiram pagando.',
     }),
     split: () => ({
       title: 'Corte entre os sites',
-      hypothesis: 'A rede se divide em duas. Cada lado continua pagando com as cotas que detém.',
-      shown: 'Os dois lados liquidaram pagamentos e mostraram congeladas as cotas do outro.',
+      hypothesis: 'O país se divide em dois. Cada lado continua pagando com o dinheiro que detém.',
+      shown: 'Os dois lados seguiram pagando.',
+    }),
+    price: () => ({
+      title: 'O preço',
+      hypothesis: 'Zeca tem o dinheiro, mas no Norte. Durante o corte, o Sul precisa recusá-lo.',
+      shown: 'Um pagador com saldo foi recusado. É o preço de nunca pagar duas vezes.',
     }),
     twice: () => ({
-      title: 'Gasto duplo',
+      title: 'Sem gasto duplo',
       hypothesis: 'Zeca envia o mesmo dinheiro nos dois lados do corte. Só um pagamento é liquidado.',
-      shown: 'Um pagamento foi liquidado, com comprovante válido. O outro foi rejeitado.',
+      shown: 'Um pagamento foi liquidado, e o outro, recusado. Ambos têm comprovante válido.',
     }),
     heal: () => ({
       title: 'Recuperação',
-      hypothesis: 'O corte é desfeito. Os nós se atualizam, e nenhuma cota fica congelada.',
-      shown: 'Todos os nós têm o mesmo estado, e nenhuma cota está congelada.',
+      hypothesis: 'O corte é desfeito. Os nós se atualizam sozinhos.',
+      shown: 'Todos os nós têm de novo o mesmo estado.',
     }),
     audit: () => ({
       title: 'Auditoria',
-      hypothesis: 'Não há saldo negativo, e os saldos batem com as respostas dadas aos pagadores.',
-      shown: 'Nenhum saldo negativo, id liquidado duas vezes, pagamento perdido ou pendente.',
+      hypothesis: 'Os livros são fechados. Eles batem com cada resposta dada aos pagadores.',
+      shown:
+        'Nenhum saldo negativo, nenhum pagamento duplicado, perdido ou pendente. A prova está em Evidências.',
     }),
   },
   verdict: {
@@ -226,10 +241,8 @@ export const PORTUGUESE: PageWords = {
     switch (detail.type) {
       case 'audited':
         return `${figures.count(detail.transfers)} pagamentos liquidados`;
-      case 'failed-requests':
-        return detail.count === 1
-          ? '1 pagamento atrasou'
-          : `${figures.count(detail.count)} pagamentos atrasaram`;
+      case 'pause':
+        return `maior pausa ${figures.duration(detail.ms)}`;
       case 'stalled':
         return 'os pagamentos deixaram de ser liquidados';
       case 'violation':
@@ -241,6 +254,25 @@ export const PORTUGUESE: PageWords = {
   tourEnded: (passed, all) => `${passed} de ${all} hipóteses confirmadas`,
   close: 'Fechar',
 };
+
+function wordSituation(situation: Situation, figures: Figures): string {
+  switch (situation.type) {
+    case 'well':
+      return 'Dois sites liquidam pagamentos. Cada um detém parte do dinheiro e segue se uma máquina falhar.';
+    case 'down':
+      return `O ${siteOf(situation.site)} não liquida há ${figures.duration(situation.pauseMs)}. Pagadores aguardam.`;
+    case 'split':
+      return 'Os sites não se alcançam. Cada um segue pagando com o dinheiro que detém.';
+    case 'nodes':
+      return `${nodesDo(situation.names, 'está', 'estão')} fora. Os dois sites seguem pagando.`;
+    case 'process':
+      return 'Um processo do livro-razão está fora. O outro processo do site liquida os pagamentos.';
+    case 'lung':
+      return `O ${LUNGS[situation.lung]} está cortado. O outro pulmão leva os dados, e os dois sites seguem pagando.`;
+    case 'closed':
+      return 'Os livros estão fechados para a auditoria. Os pagamentos voltam em instantes, num novo livro-razão.';
+  }
+}
 
 function wordFact(fact: LogFact, figures: Figures): string {
   switch (fact.type) {
@@ -267,10 +299,10 @@ function wordFact(fact: LogFact, figures: Figures): string {
         ? `Falha comprovada: ${faultName(fact.request)}${dropped}`
         : `Falha não comprovada: ${faultName(fact.request)}`;
     }
-    case 'recovered':
-      return fact.after === 'fault'
-        ? `As escritas chegam a todos os nós ativos ${figures.duration(fact.tookMs)} após o início da falha`
-        : `Todos os nós estão atualizados ${figures.duration(fact.tookMs)} após o fim da falha`;
+    case 'paying':
+      return `O ${siteOf(fact.site)} ${fact.isPaying ? 'voltou a pagar' : 'parou de pagar'}`;
+    case 'audited':
+      return `Auditoria: ${{ pass: 'aprovada', fail: 'REPROVADA' }[fact.verdict] ?? 'inconclusiva'}. Novo livro.`;
     case 'reconciled':
       return `${nodesDo(fact.nodes, 'recebeu', 'receberam')} ${figures.count(fact.records)} registros que faltavam`;
     case 'conflict':

@@ -6,9 +6,10 @@ import type {
   LogFact,
   StepDetail,
   StepState,
-  TallyView,
+  ZecaView,
   TourStepName,
 } from '../room/model.ts';
+import type { Situation } from '../room/situation.ts';
 import type { Figures } from './format.ts';
 
 export interface PageWords {
@@ -19,6 +20,9 @@ export interface PageWords {
   readonly tour: string;
   readonly stopTour: string;
   readonly evidence: string;
+  readonly auditing: string;
+  /** @param down the sites that do not */
+  readonly paying: (down: readonly string[]) => string;
   readonly language: string;
   readonly theme: Readonly<Record<'dark' | 'light', string>>;
   readonly views: string;
@@ -76,14 +80,10 @@ export interface PageWords {
   readonly perSecond: string;
   readonly lastSeconds: (seconds: number) => string;
   readonly trafficLabel: (rate: string, failed: string) => string;
-  readonly recovery: string;
-  readonly recovering: string;
-  readonly noRecovery: string;
-  readonly recoveredFrom: (what: string) => string;
-  readonly afterHeal: (what: string) => string;
-  readonly recoveryScale: string;
+  readonly longestPause: string;
+  readonly pauseMeans: string;
   readonly log: string;
-  readonly ledger: LedgerWords;
+  readonly story: StoryWords;
   readonly node: string;
   readonly mode: string;
   readonly state: string;
@@ -103,28 +103,27 @@ export interface PageWords {
   readonly close: string;
 }
 
-interface LedgerWords {
-  readonly status: Readonly<Record<string, string>>;
-  readonly perSecond: string;
-  readonly without: (sites: string) => string;
-  readonly reportedBy: (site: string) => string;
-  readonly account: string;
-  readonly frozen: string;
-  readonly inTransit: string;
-  readonly balance: string;
+interface StoryWords {
+  readonly now: (situation: Situation, figures: Figures) => string;
+  readonly site: (name: string) => string;
+  readonly holds: string;
+  readonly machines: string;
+  readonly shared: string;
   readonly cut: string;
+  readonly process: (number: number) => string;
+  readonly toggleProcess: (isKilled: boolean) => string;
+  readonly waiting: (count: string) => string;
+  readonly split: string;
   readonly join: string;
-  readonly spendTwice: string;
+  readonly spend: Readonly<Record<ZecaView['kind'], string>>;
   readonly invitation: string;
-  readonly tries: (payer: string, money: string) => string;
-  readonly attempt: (site: string, payee: string) => string;
+  readonly tries: Readonly<Record<ZecaView['kind'], (money: string) => string>>;
   readonly outcome: Readonly<Record<Attempt['outcome'], string>>;
   readonly receipt: string;
-  readonly valid: string;
   readonly invalid: string;
-  readonly refill: (payer: string) => string;
-  readonly tally: (tally: TallyView, figures: Figures) => string;
-  readonly price: string;
+  readonly checked: string;
+  /** by the name of the checker */
+  readonly checks: Readonly<Record<string, string>>;
 }
 
 interface StepWords {
@@ -160,6 +159,8 @@ export function describeFault(request: FaultRequest, words: FaultWords): string 
       return words.partition(request.lung, request.groups.map((group) => group.join(', ')).join(' | '));
     case 'kill':
       return words.kill(request.node);
+    case 'kill-ledger':
+      return words.kill(request.process);
     case 'freeze':
       return words.freeze(request.node);
   }

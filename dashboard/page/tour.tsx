@@ -39,7 +39,6 @@ export function TourStrip() {
           {text.title}
           <span class={`verdict is-${current.state}`}>
             {MARKS[current.state]} {words.verdict[current.state]}
-            {current.tookMs !== null && ` · ${figures.duration(current.tookMs)}`}
             {current.detail !== null && ` · ${words.detail(current.detail, figures)}`}
           </span>
         </h2>

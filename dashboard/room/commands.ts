@@ -19,7 +19,10 @@ export const Command = z.discriminatedUnion('do', [
   z.strictObject({ do: z.literal('conflict') }),
   /** a write that knows and replaces all concurrent values */
   z.strictObject({ do: z.literal('settle') }),
-  z.strictObject({ do: z.literal('spend-twice') }),
+  z.strictObject({ do: z.literal('kill-ledger'), process: node }),
+  z.strictObject({ do: z.literal('spend'), kind: z.enum(['far', 'twice']) }),
+  /** heals all faults and closes the session, so that there is an evidence pack */
+  z.strictObject({ do: z.literal('audit') }),
   z.strictObject({ do: z.literal('tour') }),
   z.strictObject({ do: z.literal('stop-tour') }),
 ]);

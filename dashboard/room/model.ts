@@ -14,14 +14,13 @@ export interface RoomView {
   readonly traffic: readonly TrafficSecond[];
   /** all faults of this session, oldest first; active ones have no end */
   readonly faults: readonly FaultView[];
-  readonly recoveries: readonly Recovery[];
   /** oldest first, at most `LOG_LINES_MAX` */
   readonly log: readonly LogLine[];
   /** number of lines so far, which is the id of the newest one */
   readonly lastLogId: number;
   readonly tour: TourView | null;
-  readonly books: Books | null;
-  readonly twice: SpendTwice | null;
+  readonly books: BooksView | null;
+  readonly zeca: ZecaView | null;
   readonly conflict: ConflictView | null;
 }
 
@@ -45,7 +44,8 @@ export type FaultRequest =
     }
   | { readonly kind: 'partition'; readonly groups: readonly (readonly string[])[]; readonly lung: CutLung }
   | { readonly kind: 'kill'; readonly node: string }
-  | { readonly kind: 'freeze'; readonly node: string };
+  | { readonly kind: 'freeze'; readonly node: string }
+  | { readonly kind: 'kill-ledger'; readonly process: string };
 
 export interface FaultView {
   readonly id: number;
@@ -59,18 +59,6 @@ export interface FaultView {
   readonly proven: boolean | null;
   /** packets or chunks dropped */
   readonly dropped: number;
-}
-
-/**
- * The time from a fault, or from its end, until a write made afterwards is on every running node and all roots are
- * equal. `fault` is the id of the fault.
- */
-export interface Recovery {
-  readonly id: number;
-  readonly fault: number;
-  readonly after: 'fault' | 'heal';
-  readonly from: number;
-  readonly until: number | null;
 }
 
 export type LogFact =
@@ -90,7 +78,9 @@ export type LogFact =
       readonly proven: boolean;
       readonly dropped: number;
     }
-  | { readonly type: 'recovered'; readonly after: 'fault' | 'heal'; readonly tookMs: number }
+  | { readonly type: 'paying'; readonly site: string; readonly isPaying: boolean }
+  /** the verdict of a closed session */
+  | { readonly type: 'audited'; readonly verdict: string }
   /** records that nodes were missing and received after a heal */
   | { readonly type: 'reconciled'; readonly nodes: readonly string[]; readonly records: number }
   | { readonly type: 'conflict'; readonly key: string; readonly siblings: number }
@@ -105,7 +95,6 @@ export type LogFact =
       readonly type: 'tour';
       readonly step: TourStepName;
       readonly state: StepState;
-      readonly tookMs: number | null;
     }
   | { readonly type: 'error'; readonly detail: string };
 
@@ -115,7 +104,18 @@ export interface LogLine {
   readonly fact: LogFact;
 }
 
-export const TOUR_STEPS = ['steady', 'cutP2p', 'cutHttp', 'kill', 'split', 'twice', 'heal', 'audit'] as const;
+export const TOUR_STEPS = [
+  'steady',
+  'cutP2p',
+  'cutHttp',
+  'kill',
+  'killLedger',
+  'split',
+  'price',
+  'twice',
+  'heal',
+  'audit',
+] as const;
 export type TourStepName = (typeof TOUR_STEPS)[number];
 
 /** `waiting` → `announced` → `running` → one of the verdicts. */
@@ -126,74 +126,70 @@ export interface TourStep {
   readonly state: StepState;
   /** the node of this step */
   readonly node: string | null;
-  /** the measured time */
-  readonly tookMs: number | null;
   readonly detail: StepDetail | null;
 }
 
 export type StepDetail =
   | { readonly type: 'audited'; readonly transfers: number }
-  | { readonly type: 'failed-requests'; readonly count: number }
+  /** the longest at any site */
+  | { readonly type: 'pause'; readonly ms: number }
   | { readonly type: 'stalled' }
   | { readonly type: 'violation' }
   | { readonly type: 'error'; readonly text: string };
 
-export interface TourView {
+interface TourView {
   readonly running: boolean;
   readonly steps: readonly TourStep[];
 }
 
-/** The ledger, as its sites last reported it. Amounts are in centavos. */
-export interface Books {
-  readonly layout: Layout;
+/** The ledger, as its payers experience it. Amounts are in centavos. */
+export interface BooksView {
   readonly sites: readonly SiteView[];
-  readonly tally: TallyView;
-}
-
-export interface Layout {
-  /** by site: its nodes */
-  readonly sites: Readonly<Record<string, readonly string[]>>;
-  /** all nodes, split so that the first site is cut off from the others */
-  readonly sides: readonly [readonly string[], readonly string[]];
+  /** the node that is a witness of both sites */
+  readonly shared: string;
+  readonly checks: readonly CheckView[];
+  /** the session is being audited, or the next one is being opened; nobody pays */
+  readonly isClosed: boolean;
 }
 
 export interface SiteView {
   readonly name: string;
-  /** the site's own word, or `silent` if it did not answer */
-  readonly status: string;
-  readonly settledPerSecond: number;
-  /** the sites whose shares it cannot use now */
-  readonly frozen: readonly string[];
-  readonly accounts: readonly AccountView[];
+  /** its own */
+  readonly nodes: readonly string[];
+  readonly processes: readonly { readonly name: string; readonly isServing: boolean }[];
+  /** its shares of all accounts; null: no process answers */
+  readonly money: number | null;
+  /** settled, newest first */
+  readonly recent: readonly {
+    readonly id: string;
+    readonly from: string;
+    readonly to: string;
+    readonly amount: number;
+  }[];
+  /** payments without an outcome */
+  readonly waiting: number;
+  readonly isPaying: boolean;
+  /** since its last settlement */
+  readonly pauseMs: number;
+  /** since the demo began */
+  readonly longestPauseMs: number;
 }
 
-export interface AccountView {
+/** One of the gate's checkers, on the session so far. `unknown`: no violation, but it has not seen enough yet */
+export interface CheckView {
   readonly name: string;
-  readonly balance: number;
-  /** by site */
-  readonly shares: Readonly<Record<string, number>>;
-  readonly in_transit: number;
+  readonly verdict: 'pass' | 'fail' | 'unknown';
 }
 
-/** What the room's payers were told in this session. */
-export interface TallyView {
-  readonly settled: number;
-  readonly rejected: number;
-  readonly pending: number;
-  /** the lowest balance or share that a site ever reported */
-  readonly lowest: number | null;
-  /** ids that got two different outcomes */
-  readonly twoOutcomes: number;
-  readonly spentTwice: number;
+/** The first site's own nodes, and all others. */
+export function sidesIn({ books, cluster }: RoomView): [string[], string[]] {
+  const own = books?.sites[0]?.nodes ?? [];
+  return [[...own], cluster.nodes.map(({ name }) => name).filter((name) => !own.includes(name))];
 }
 
-export function isViolated({ lowest, twoOutcomes, spentTwice }: TallyView): boolean {
-  return (lowest ?? 0) < 0 || twoOutcomes > 0 || spentTwice > 0;
-}
-
-/** Two simultaneous payments at two sites, each of the payer's whole balance. */
-export interface SpendTwice {
-  readonly from: string;
+/** A payer sends his whole balance. `far`: at the site that does not hold it. `twice`: at both sites at once */
+export interface ZecaView {
+  readonly kind: 'far' | 'twice';
   readonly amount: number;
   readonly attempts: readonly Attempt[];
   readonly isOver: boolean;
@@ -201,11 +197,22 @@ export interface SpendTwice {
 
 export interface Attempt {
   readonly site: string;
-  readonly id: string;
   readonly to: string;
-  readonly outcome: 'pending' | 'settled' | 'no-funds' | 'funds-unreachable' | 'id-reused';
+  readonly outcome:
+    | 'pending'
+    | 'settled'
+    | 'no-funds'
+    | 'funds-unreachable'
+    | 'expired'
+    | 'id-reused'
+    | 'archived';
   /** `output`: of the ledger's `receipt` command */
-  readonly receipt: { readonly json: string; readonly isValid: boolean; readonly output: string } | null;
+  readonly receipt: {
+    readonly id: string;
+    readonly json: string;
+    readonly isValid: boolean;
+    readonly output: string;
+  } | null;
 }
 
 /** Concurrent writes to one key. */
@@ -229,10 +236,9 @@ export type RoomEvent =
           readonly dropped: number;
         }
       | { readonly type: 'ended'; readonly id: number }
-      | { readonly type: 'recovery'; readonly recovery: Recovery }
       | { readonly type: 'tour'; readonly tour: TourView }
-      | { readonly type: 'books'; readonly books: Books }
-      | { readonly type: 'twice'; readonly twice: SpendTwice | null }
+      | { readonly type: 'books'; readonly books: BooksView }
+      | { readonly type: 'zeca'; readonly zeca: ZecaView }
       | { readonly type: 'conflict'; readonly conflict: ConflictView }
       | { readonly type: 'fact'; readonly fact: LogFact }
     ));

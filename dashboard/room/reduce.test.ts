@@ -3,7 +3,7 @@ import type { LatticeEvent } from '../../node/protocol/events.ts';
 import type { StatusSnapshot } from '../view.ts';
 import { groupsOf } from './groups.ts';
 import { linksOf } from './links.ts';
-import type { FaultView, RoomEvent, RoomView } from './model.ts';
+import type { BooksView, FaultView, RoomEvent, RoomView } from './model.ts';
 import { emptyRoom, faultsInForce, LOG_LINES_MAX, reduceRoom, TRAFFIC_SECONDS } from './reduce.ts';
 
 const [A, B, C] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [Digest, Digest, Digest];
@@ -98,13 +98,14 @@ describe('the control room', () => {
     expect(ended.faults).toMatchObject([{ id: 7, until: 3000 }]);
   });
 
-  it('tells how long a recovery took when it is over', () => {
-    const recovery = { id: 1, fault: 7, after: 'fault', from: 1000, until: null } as const;
-    const running = after(0, [{ type: 'recovery', at: 1000, recovery }]);
-    expect(running.log).toEqual([]);
-    const over = reduceRoom(running, { type: 'recovery', at: 1400, recovery: { ...recovery, until: 1400 } });
-    expect(over.recoveries).toHaveLength(1);
-    expect(over.log.at(-1)?.fact).toEqual({ type: 'recovered', after: 'fault', tookMs: 400 });
+  it('tells when a site stops paying, and when it pays again', () => {
+    const events = [true, false, false, true].map((isPaying, at): RoomEvent => {
+      const books = { sites: [{ name: 'north', isPaying }] } as unknown as BooksView;
+      return { type: 'books', at, books };
+    });
+    expect(after(0, events).log.map(({ fact }) => fact)).toEqual(
+      [false, true].map((isPaying) => ({ type: 'paying', site: 'north', isPaying })),
+    );
   });
 
   it('tells things in the order in which they happened, though it hears of them later', () => {

@@ -2,14 +2,12 @@
 import type { LatticeEvent, SyncMode } from '../../node/protocol/events.ts';
 import { emptyView, reduce } from '../view.ts';
 import { groupsOf } from './groups.ts';
-import type { FaultView, LogFact, LogLine, Recovery, RoomEvent, RoomView, TrafficSecond } from './model.ts';
+import type { BooksView, FaultView, LogFact, LogLine, RoomEvent, RoomView, TrafficSecond } from './model.ts';
 
 /** Three minutes of traffic are kept; the chart shows the last two. */
 export const TRAFFIC_SECONDS = 180;
 export const LOG_LINES_MAX = 300;
 const FAULTS_MAX = 200;
-const RECOVERIES_MAX = 200;
-const LEDGER_HEARTBEAT = /^ledger\/.*\/heartbeat$/;
 /** Sessions that follow each other this quickly share one line of the log. */
 const SAME_RECONCILIATION_MS = 5000;
 /** Changes of mode that follow each other this quickly share one line of the log. */
@@ -23,12 +21,11 @@ export function emptyRoom(startedAt: number, backend: RoomView['backend']): Room
     backend,
     traffic: [],
     faults: [],
-    recoveries: [],
     log: [],
     lastLogId: 0,
     tour: null,
     books: null,
-    twice: null,
+    zeca: null,
     conflict: null,
   };
 }
@@ -43,18 +40,21 @@ export function reduceRoom(room: RoomView, event: RoomEvent): RoomView {
       return proven(room, event);
     case 'ended':
       return ended(room, event.id, event.at);
-    case 'recovery':
-      return recovered(room, event.recovery, event.at);
     case 'tour':
       return { ...room, tour: event.tour };
     case 'books':
-      return { ...room, books: event.books };
-    case 'twice':
-      return { ...room, twice: event.twice };
+      return booked(room, event.books, event.at);
+    case 'zeca':
+      return { ...room, zeca: event.zeca };
     case 'conflict':
       return { ...room, conflict: event.conflict };
     case 'fact':
-      return logged(room, event.at, event.fact);
+      // The start of the nodes is not part of the story.
+      return logged(
+        event.fact.type === 'started' ? { ...room, log: [], traffic: [] } : room,
+        event.at,
+        event.fact,
+      );
     case 'write':
       return {
         ...room,
@@ -111,12 +111,12 @@ function ended(room: RoomView, id: number, at: number): RoomView {
   return logged({ ...room, faults }, at, { type: 'ended', request: fault.request });
 }
 
-function recovered(room: RoomView, recovery: Recovery, at: number): RoomView {
-  const others = room.recoveries.filter(({ id }) => id !== recovery.id);
-  const next = { ...room, recoveries: [...others, recovery].slice(-RECOVERIES_MAX) };
-  if (recovery.until === null) return next;
-  const tookMs = recovery.until - recovery.from;
-  return logged(next, at, { type: 'recovered', after: recovery.after, tookMs });
+function booked(room: RoomView, books: BooksView, at: number): RoomView {
+  const changed = books.sites.filter(
+    ({ isPaying }, i) => isPaying !== (room.books?.sites[i]?.isPaying ?? true),
+  );
+  const facts = changed.map(({ name: site, isPaying }): LogFact => ({ type: 'paying', site, isPaying }));
+  return facts.reduce<RoomView>((next, fact) => logged(next, at, fact), { ...room, books });
 }
 
 function lastEventOf(cluster: RoomView['cluster'], name: string): number | null {
@@ -135,8 +135,8 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
       return reconciled(room, at, node, event.pulled);
     }
     case 'conflict':
-      // A site writes its heartbeat at any of its nodes, so two of them may be concurrent.
-      if (LEDGER_HEARTBEAT.test(event.key)) return room;
+      // The ledger may write one value at two nodes.
+      if (event.key.startsWith('ledger/')) return room;
       return room.log.some(({ fact }) => fact.type === 'conflict' && fact.key === event.key)
         ? room
         : logged(room, at, { type: 'conflict', key: event.key, siblings: event.siblings });

@@ -16,10 +16,10 @@ describe('the command line of the demo', () => {
     expect(parseDemoArgs(['--port', '7100'], {})).toEqual({ ...usual, port: 7100 });
     expect(parseDemoArgs(['--allow-host', 'Box:80'], {})).toEqual({ ...usual, allowedHosts: ['box'] });
     expect(parseDemoArgs(['--cluster', 'compose'], {})).toEqual({ ...usual, cluster: 'compose' });
-    expect(parseDemoArgs(['--once', '--nodes', '4', '--lang', 'pt'], {})).toEqual({
+    expect(parseDemoArgs(['--once', '--nodes', '6', '--lang', 'pt'], {})).toEqual({
       ...usual,
       once: true,
-      nodes: 4,
+      nodes: 6,
       language: 'pt',
     });
   });
@@ -42,7 +42,7 @@ describe('the command line of the demo', () => {
 
   it.each([
     [['--nodes', '3', '--once']],
-    [['--nodes', '3']],
+    [['--nodes', '4']],
     [['--nodes', '11']],
     [['--nodes', '3.5']],
     [['--nodes', '']],

@@ -5,7 +5,7 @@ import { languageOf } from '../language.ts';
 import type { Language } from '../language.ts';
 import { DEMO_WORDS } from './demo-words.ts';
 import { hostNameOf } from './guard.ts';
-import { LEDGER_NODES_MIN } from './layout.ts';
+import { LEDGER_NODES_MIN } from '../../chaos/lattice/ledger/layout.ts';
 
 const CLUSTERS = ['processes', 'containers', 'compose'] as const;
 type DemoCluster = (typeof CLUSTERS)[number];

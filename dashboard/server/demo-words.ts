@@ -11,8 +11,6 @@ export interface DemoWords {
   readonly portTaken: (wanted: number, port: number) => string;
   readonly open: (url: string) => string;
   readonly tooFewNodes: string;
-  readonly ledger: (directory: string) => string;
-  readonly history: (file: string) => string;
   readonly stopping: string;
   readonly stopped: string;
   readonly leftover: (what: string) => string;
@@ -29,7 +27,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       '  npm run demo -- --allow-host NAME   also answers under this name, behind a proxy or a port forward',
       '  npm run demo -- --cluster containers    runs the nodes in containers, which needs Docker',
       '  npm run demo -- --once         plays the tour without the page, and ends with its verdict',
-      '  npm run demo -- --nodes 7      starts 4 to 10 nodes (default 5), or 50 containers',
+      '  npm run demo -- --nodes 7      starts 5 to 10 nodes (default 5), or 50 containers',
       '  npm run demo -- --zones 3      spreads the nodes over zones',
       '  npm run demo -- --lang pt      en | pt (default: the system language)',
       '',
@@ -45,10 +43,8 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     linked: (linked, nodes) => `${linked} of ${nodes} nodes have their links`,
     portTaken: (wanted, port) => `Port ${wanted} is in use. Using ${port} instead.`,
     open: (url) => `The control room is open:  ${url}   (Ctrl-C ends it)`,
-    tooFewNodes: 'The control room needs at least 4 nodes: its ledger has two sites of two nodes each.',
-    ledger: (directory) =>
-      `The ledger (ledger/README.md) has its token and genesis.json in ${directory}. Its sites:`,
-    history: (file) => `The history of the faults goes to ${file}`,
+    tooFewNodes:
+      'The control room needs at least 5 nodes: each site of its ledger has two, and both share one.',
     stopping: 'Stopping',
     stopped: 'Stopped; nothing left behind.',
     leftover: (what) => `left behind: ${what}`,
@@ -63,7 +59,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
       '  npm run demo -- --allow-host NOME   também responde por este nome, atrás de um proxy ou de um túnel',
       '  npm run demo -- --cluster containers    executa os nós em contêineres, o que requer Docker',
       '  npm run demo -- --once         executa o roteiro sem a página e termina com o veredito',
-      '  npm run demo -- --nodes 7      inicia de 4 a 10 nós (padrão: 5), ou 50 contêineres',
+      '  npm run demo -- --nodes 7      inicia de 5 a 10 nós (padrão: 5), ou 50 contêineres',
       '  npm run demo -- --zones 3      distribui os nós por zonas',
       '  npm run demo -- --lang pt      en | pt (padrão: o idioma do sistema)',
       '',
@@ -80,10 +76,7 @@ export const DEMO_WORDS: Readonly<Record<Language, DemoWords>> = {
     portTaken: (wanted, port) => `A porta ${wanted} está em uso. Usando ${port}.`,
     open: (url) => `A sala de controle está aberta:  ${url}   (Ctrl-C encerra)`,
     tooFewNodes:
-      'A sala de controle precisa de pelo menos 4 nós: seu livro-razão tem dois sites de dois nós.',
-    ledger: (directory) =>
-      `O livro-razão (ledger/README.md) tem token e genesis.json em ${directory}. Seus sites:`,
-    history: (file) => `O histórico das falhas vai para ${file}`,
+      'A sala de controle precisa de pelo menos 5 nós: cada site tem dois, e ambos compartilham um.',
     stopping: 'Parando',
     stopped: 'Parado; nada ficou para trás.',
     leftover: (what) => `ficou para trás: ${what}`,

@@ -2,53 +2,36 @@
  * Passes the control room's commands to the lab's nemesis, and shows the results on the page. It passes one at a time,
  * in the order of the requests, so that two faults never change one link at the same time.
  */
-import {
-  coversPort,
-  errorMessage,
-  isCut,
-  Nemesis,
-  Serial,
-  split,
-  standaloneLab,
-} from '../../chaos/plugin.ts';
-import type { ActiveFault, ClusterNode, Evidence, FaultSpec, History } from '../../chaos/plugin.ts';
+import { coversPort, errorMessage, evidenceOf, isCut, Serial, split } from '../../chaos/plugin.ts';
+import type { ClusterNode, Evidence, FaultSpec } from '../../chaos/plugin.ts';
 import type { CutLung, FaultRequest, FaultView, RoomEvent } from '../room/model.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { onLungs } from '../../chaos/lattice/cluster/lungs.ts';
 import { RoomRefusal } from './server.ts';
+import type { Session } from './sessions.ts';
 
-/** The last evidence of a fault, kept for the session. */
-export interface FaultEvidence {
-  readonly inForce?: Evidence;
-  readonly gone?: Evidence;
+/** `heal` gives the last evidence that it was in force. */
+interface Begun {
+  readonly means: string;
+  /** ms since the epoch */
+  readonly from: number;
+  evidence(): Promise<Evidence>;
+  heal(): Promise<{ readonly at: number; readonly inForce: Evidence | null }>;
 }
 
-export interface FaultListeners {
-  readonly apply: (event: RoomEvent) => void;
-  /** @param from when the fault took effect, or was lifted */
-  readonly changed: (fault: FaultView, after: 'fault' | 'heal', from: number) => void;
-}
-
-type ShownFault = ActiveFault & { readonly view: FaultView };
-
-/** A click must not wait for probes, nor for a proof that may come later. */
-const NEMESIS_OPTIONS = { probes: false, proofLimitMs: 0, survivesFailures: true };
-const FAULTS_KEPT = 1000;
+type NodeRequest = Exclude<FaultRequest, { kind: 'kill-ledger' }>;
 
 export class Faults {
-  /** by the fault's id */
-  readonly evidence = new Map<number, FaultEvidence>();
   readonly #cluster: RealCluster;
-  readonly #nemesis: Nemesis;
-  readonly #listeners: FaultListeners;
-  readonly #active = new Map<number, ShownFault>();
+  readonly #session: () => Session;
+  readonly #apply: (event: RoomEvent) => void;
+  readonly #active = new Map<number, Begun & { readonly view: FaultView }>();
   readonly #serial = new Serial();
   #lastId = 0;
 
-  constructor(cluster: RealCluster, history: History, listeners: FaultListeners) {
-    this.#cluster = cluster;
-    this.#nemesis = new Nemesis(standaloneLab(cluster, history), [], NEMESIS_OPTIONS);
-    this.#listeners = listeners;
+  /** @param session throws RoomRefusal between two */
+  constructor(cluster: RealCluster, session: () => Session, apply: (event: RoomEvent) => void) {
+    [this.#cluster, this.#session, this.#apply] = [cluster, session, apply];
   }
 
   get active(): readonly FaultView[] {
@@ -70,12 +53,17 @@ export class Faults {
     return this.#serial.run(() => this.#heal(id));
   }
 
-  /** Lifts every fault that it can. Then it throws if one could not be lifted; that one stays active. */
-  healAll(): Promise<void> {
+  /**
+   * Lifts every fault that it can. Then it throws if one could not be lifted; that one stays active.
+   *
+   * @param then is called before any new fault can begin
+   */
+  healAll(then?: () => void): Promise<void> {
     return this.#serial.run(async () => {
       const errors: unknown[] = [];
       for (const { id } of this.active) await this.#heal(id).catch((error: unknown) => errors.push(error));
       if (errors.length > 0) throw new AggregateError(errors, errors.map(errorMessage).join('; '));
+      then?.();
     });
   }
 
@@ -102,7 +90,9 @@ export class Faults {
 
   /** Whether the active faults leave a path between two nodes: on either lung, directly or through running nodes. */
   leavesPath(from: string, to: string): boolean {
-    const specs = this.active.map(({ request }) => specOf(request, this.#cluster));
+    const specs = this.active.flatMap(({ request }) =>
+      request.kind === 'kill-ledger' ? [] : specOf(request, this.#cluster),
+    );
     const cuts = specs.filter((spec) => spec.kind === 'partition');
     const isLinked = (a: string, b: string): boolean =>
       ['p2p', 'http'].some((lung) =>
@@ -117,53 +107,71 @@ export class Faults {
   }
 
   async #inject(request: FaultRequest): Promise<FaultView> {
+    const id = (this.#lastId += 1);
+    const fault = await (request.kind === 'kill-ledger'
+      ? this.#killLedger(request.process)
+      : this.#break(id, request));
+    const { means, from } = fault;
+    const view: FaultView = { id, request, means, from, until: null, proven: null, dropped: 0 };
+    this.#active.set(id, { ...fault, view });
+    this.#apply({ type: 'begun', at: from, fault: view });
+    return view;
+  }
+
+  async #break(id: number, request: NodeRequest): Promise<Begun> {
+    const { nemesis } = this.#session();
+    const { history } = nemesis.lab;
     this.#validate(request);
     const spec = specOf(request, this.#cluster);
     const reason = this.#cluster.supports(spec);
     if (reason !== null) throw new RoomRefusal(reason, `Esta falha não é possível aqui (${reason}).`);
-    const id = (this.#lastId += 1);
-    const fault = await this.#nemesis.inject({ do: 'fault', id, at: 0, holdMs: 0, spec });
+    const fault = await nemesis.inject({ do: 'fault', id, at: 0, holdMs: 0, spec });
     if (fault.begunAt === null) throw new Error((await fault.heal()).doubts.join('; '));
-    const from = this.#nemesis.lab.history.epochMsOf(fault.begunAt);
-    const view: FaultView = { id, request, means: fault.means, from, until: null, proven: null, dropped: 0 };
-    this.#active.set(id, { ...fault, view });
-    this.evidence.delete(id - FAULTS_KEPT);
-    this.#listeners.apply({ type: 'begun', at: from, fault: view });
-    this.#listeners.changed(view, 'fault', from);
-    return view;
+    const heal = () =>
+      fault.heal().then(({ liftedAt, inForce }) => ({ at: history.epochMsOf(liftedAt), inForce }));
+    return { ...fault, from: history.epochMsOf(fault.begunAt), heal };
+  }
+
+  async #killLedger(name: string): Promise<Begun> {
+    const { payers } = this.#session();
+    const target = payers.ledger.processes.find((one) => one.name === name && one.pid !== null);
+    if (target === undefined) throw new RoomRefusal(`${name} does not run.`, `${name} não está em execução.`);
+    await payers.stop(target, 'killed');
+    const evidence = async (): Promise<Evidence> =>
+      evidenceOf([{ claim: 'it does not answer', holds: (await target.report()) === null }], {
+        count: 0,
+        bytes: 0,
+      });
+    const heal = () => payers.resume(target).then(() => ({ at: Date.now(), inForce: null }));
+    return { means: 'SIGKILL', from: Date.now(), evidence, heal };
   }
 
   async #heal(id: number): Promise<void> {
-    const fault = this.#inForce(id);
-    const { liftedAt, inForce, gone } = await fault.heal();
-    const at = this.#nemesis.lab.history.epochMsOf(liftedAt);
+    const { at, inForce } = await this.#inForce(id).heal();
     this.#active.delete(id);
-    // A short cut may not have blocked anything. Its evidence is kept, but the page does not show it as unproven.
+    // A short cut may not have blocked anything. The session's verdict says so, but the page does not.
     if (inForce?.ok === true) this.#showProof(id, inForce);
-    this.evidence.set(id, { ...this.evidence.get(id), ...(inForce && { inForce }), gone });
-    this.#listeners.apply({ type: 'ended', at, id });
-    this.#listeners.changed(fault.view, 'heal', at);
+    this.#apply({ type: 'ended', at, id });
   }
 
   async #prove(id: number): Promise<boolean> {
     const inForce = await this.#inForce(id).evidence();
-    this.evidence.set(id, { inForce });
     this.#showProof(id, inForce);
     return inForce.ok;
   }
 
   #showProof(id: number, { ok, dropped }: Evidence): void {
-    this.#listeners.apply({ type: 'proof', at: Date.now(), id, proven: ok, dropped });
+    this.#apply({ type: 'proof', at: Date.now(), id, proven: ok, dropped });
   }
 
-  #inForce(id: number): ShownFault {
+  #inForce(id: number): Begun {
     const active = this.#active.get(id);
     if (active === undefined)
       throw new RoomRefusal(`Fault ${id} is not in force.`, `A falha ${id} não está em vigor.`);
     return active;
   }
 
-  #validate(request: FaultRequest): void {
+  #validate(request: NodeRequest): void {
     switch (request.kind) {
       case 'kill':
       case 'freeze': {
@@ -199,7 +207,7 @@ export class Faults {
   }
 }
 
-function specOf(request: FaultRequest, cluster: RealCluster): FaultSpec {
+function specOf(request: NodeRequest, cluster: RealCluster): FaultSpec {
   const names = cluster.nodes.map(({ name }) => name);
   switch (request.kind) {
     case 'cut': {

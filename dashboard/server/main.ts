@@ -6,22 +6,26 @@
  */
 import { randomBytes } from 'node:crypto';
 import { endProcess, errorMessage, listenForInterrupts, NodeStartError } from '../../chaos/plugin.ts';
+import type { Death } from '../../chaos/plugin.ts';
 import { figuresOf } from '../page/format.ts';
 import { buildPage } from '../build.ts';
 import type { PageFiles } from '../build.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { withFaults, openCluster } from '../../chaos/lattice/cluster/open.ts';
+import { LEDGER_NODES_MIN } from '../../chaos/lattice/ledger/layout.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';
 import { gather } from './gathering.ts';
 import { isCrowd, settingsFor } from './pace.ts';
 import { playTour } from './once.ts';
-import { openRoom, withLedger } from './open.ts';
+import { openRoom } from './open.ts';
+import { Sessions } from './sessions.ts';
 import { DEMO_WORDS } from './demo-words.ts';
 import type { DemoWords } from './demo-words.ts';
 
 const EXIT = { pass: 0, fail: 1, inconclusive: 2 } as const;
 const EXIT_BROKEN = 3;
+const deaths = new EventTarget();
 
 endProcess(await main(parseDemoArgs(process.argv.slice(2), process.env)));
 
@@ -70,38 +74,47 @@ async function run(args: Run, words: DemoWords): Promise<number> {
 
 async function start(args: Run, progress: (line: string) => void, signal: AbortSignal): Promise<RealCluster> {
   const runId = `demo-${randomBytes(4).toString('hex')}`;
+  const died = (detail: Death): void => void deaths.dispatchEvent(new CustomEvent('died', { detail }));
   switch (args.cluster) {
     case 'processes':
     case 'containers': {
       const { nodes, zones } = args;
-      return openCluster(args.cluster, { nodes, zones, env: settingsFor(nodes), runId, progress, signal });
+      return openCluster(args.cluster, {
+        nodes,
+        zones,
+        env: settingsFor(nodes),
+        runId,
+        progress,
+        signal,
+        died,
+      });
     }
     case 'compose': {
       // Loaded only here, so that a start without Docker does not wait for it.
       const { adoptComposeCluster } = await import('../../chaos/lattice/cluster/containers/adopted.ts');
       const { COMPOSE_PROJECT_NAME: project = '' } = process.env;
-      const cluster = await adoptComposeCluster({ project: project === '' ? null : project, runId });
+      const cluster = await adoptComposeCluster({ project: project === '' ? null : project, runId, died });
       return withFaults(cluster);
     }
   }
 }
 
 /** @param page null: plays the tour. @returns the exit code; a page gives no verdict, so closing it is a success */
-function useRoom(
+async function useRoom(
   cluster: RealCluster,
   page: PageFiles | null,
   args: Run,
   signal: AbortSignal,
 ): Promise<number> {
-  const { zones, port, allowedHosts, language } = args;
-  const setup = { cluster, zones, words: DEMO_WORDS[language], print };
-  return withLedger(setup, signal, async (modules) => {
-    if (page === null) return EXIT[await playTour(modules, { language, print }, signal)];
-    // With compose, the demo runs in a container itself, and its port is published on the host's 127.0.0.1.
-    const host = args.cluster === 'compose' ? '0.0.0.0' : '127.0.0.1';
-    await openRoom(modules, { ...setup, page, port, host, allowedHosts }, signal);
-    return EXIT.pass;
-  });
+  const { port, allowedHosts, language } = args;
+  const words = DEMO_WORDS[language];
+  if (cluster.nodes.length < LEDGER_NODES_MIN) throw new Error(words.tooFewNodes);
+  const modules = { cluster, sessions: new Sessions(cluster, deaths) };
+  if (page === null) return EXIT[await playTour(modules, { language, print }, signal)];
+  // With compose, the demo runs in a container itself, and its port is published on the host's 127.0.0.1.
+  const host = args.cluster === 'compose' ? '0.0.0.0' : '127.0.0.1';
+  await openRoom(modules, { words, print, page, port, host, allowedHosts }, signal);
+  return EXIT.pass;
 }
 
 function print(line: string): void {

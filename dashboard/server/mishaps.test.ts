@@ -1,26 +1,28 @@
 /** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import type { RoomEvent, TourStepName } from '../room/model.ts';
+import type { BooksView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
 import { emptyRoom, faultsInForce } from '../room/reduce.ts';
 import { FAULT } from '../../chaos/core/history/events.ts';
 import { History } from '../../chaos/core/history/history.ts';
+import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
+import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { Faults } from './faults.ts';
-import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
 import type { RoomModules } from './room.ts';
 import { RoomRefusal } from './server.ts';
+import { NEMESIS_OPTIONS, type Session } from './sessions.ts';
 import { Tour } from './tour.ts';
 import type { TourModules } from './tour.ts';
 import { until } from './patience.ts';
-
-const LAYOUT = layoutOf(['node1', 'node2', 'node3'], []);
 
 describe('the room', () => {
   it('starts one tour when a second command comes while it lifts the faults, and can stop it then', async () => {
     const room = new Room(standIns().modules, () => undefined, {
       pace: { readMs: 0, transfers: 1, budgetMs: 0 },
     });
+    const ended = new AbortController();
+    const running = room.run(ended.signal);
     await room.execute({ do: 'kill', node: 'node3' });
     const [first, second] = await Promise.allSettled([
       room.execute({ do: 'tour' }),
@@ -30,7 +32,9 @@ describe('the room', () => {
     expect(first.status).toBe('fulfilled');
     expect(second).toMatchObject({ reason: expect.any(RoomRefusal) });
     await until(() => room.view.tour?.running === false, { everyMs: 5, budgetMs: 10_000 });
-    expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(Array(8).fill('skipped'));
+    expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(Array(10).fill('skipped'));
+    ended.abort();
+    await running;
   });
 
   it('refuses a conflict across a partition, and names the reason', async () => {
@@ -85,10 +89,7 @@ describe('the room', () => {
 
 describe('a path between two nodes', () => {
   it('may change its lung at a third node, as long as that one runs', async () => {
-    const faults = new Faults(standIns().cluster, new History(null), {
-      apply: () => undefined,
-      changed: () => undefined,
-    });
+    const { faults } = standIns();
     await faults.cut(['node1'], 'p2p');
     await faults.cut(['node3'], 'http');
     expect(faults.leavesPath('node1', 'node3')).toBe(true);
@@ -99,20 +100,20 @@ describe('a path between two nodes', () => {
 
 describe('the tour', () => {
   it('injects no fault when it is stopped during an announcement', async () => {
-    const { events, stop, play } = tourOn(standIns().cluster, { cutP2p: () => stop.abort() });
+    const { events, stop, play } = tourOn(standIns(), { cutP2p: () => stop.abort() });
     await play();
     expect(events.filter(({ type }) => type === 'begun')).toEqual([]);
   });
 
   it('shows that it has ended when a fault cannot be lifted', async () => {
-    const { cluster, stuck } = standIns();
-    const { events, play } = tourOn(cluster, { kill: () => stuck.add('kill') });
+    const parts = standIns();
+    const { events, play } = tourOn(parts, { kill: () => parts.stuck.add('kill') });
     await expect(play()).rejects.toThrow('kill is stuck');
     expect(events.at(-1)).toMatchObject({ tour: { running: false } });
   });
 
-  it('refutes every step after the tally has shown a violation', async () => {
-    const { step, tally, play } = tourOn(standIns().cluster, { heal: () => (tally.lowest = -1) });
+  it('refutes every step after a checker has seen a violation', async () => {
+    const { step, check, play } = tourOn(standIns(), { heal: () => (check.verdict = 'fail') });
     await play();
     expect(step('split')?.state).toBe('pass');
     expect(step('audit')).toMatchObject({ state: 'fail', detail: { type: 'violation' } });
@@ -122,7 +123,7 @@ describe('the tour', () => {
     ['refutes that payments continue without a transfer', 0, { state: 'fail', detail: { type: 'stalled' } }],
     ['confirms that payments continue when they are only slow', 1, { state: 'pass' }],
   ])('%s', async (_, transfersPerLook, outcome) => {
-    const { step, play } = tourOn(standIns().cluster, {}, transfersPerLook);
+    const { step, play } = tourOn(standIns(), {}, transfersPerLook);
     await play();
     expect(step('split')).toMatchObject(outcome);
   });
@@ -169,18 +170,41 @@ function standIns() {
   const history = new History(null);
   const phases: string[] = [];
   history.listen((op) => FAULT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
-  return { cluster, stuck, failing, phases, modules: { cluster, layout: LAYOUT, history } as RoomModules };
+  const lab = standaloneLab(cluster, history);
+  const payers = { gateways: [], ledger: { layout: {}, processes: [] }, pay: async () => ({}) };
+  const current = {
+    nemesis: new Nemesis(lab, [], NEMESIS_OPTIONS),
+    payers,
+    openedAt: Infinity,
+  } as unknown as Session;
+  const run: RoomModules['sessions']['run'] = async ({ opening, opened }) =>
+    void [opening(lab), opened(current)];
+  const events: RoomEvent[] = [];
+  const faults = new Faults(
+    cluster,
+    () => current,
+    (event) => events.push(event),
+  );
+  return {
+    cluster,
+    stuck,
+    failing,
+    phases,
+    events,
+    faults,
+    modules: { cluster, sessions: { current, run } } as RoomModules,
+  };
 }
 
-/** A tour that never waits. Every recovery is over at once, and every audit finds nothing wrong. */
+/** A tour that never waits. Every audit finds nothing wrong. */
 function tourOn(
-  cluster: RealCluster,
+  { faults, events }: ReturnType<typeof standIns>,
   whenAnnounced: Partial<Record<TourStepName, () => unknown>>,
   transfersPerLook = 1,
 ) {
-  const events: RoomEvent[] = [];
   const stop = new AbortController();
-  let view = emptyRoom(0, 'processes');
+  const books = { sites: [{ name: 'north', nodes: ['node1'], processes: [] }] } as unknown as BooksView;
+  let view: RoomView = { ...emptyRoom(0, 'processes'), books };
   let settled = 0;
   const apply = (event: RoomEvent): void => {
     events.push(event);
@@ -188,28 +212,21 @@ function tourOn(
     view = { ...view, tour: event.tour };
     for (const { name, state } of event.tour.steps) if (state === 'announced') whenAnnounced[name]?.();
   };
-  const faults = new Faults(cluster, new History(null), {
-    apply,
-    changed: ({ id }, after, from) => {
-      view = { ...view, recoveries: [...view.recoveries, { id, fault: id, after, from, until: from }] };
-    },
-  });
-  const tally = { lowest: 0 };
+  const check = { verdict: 'unknown' };
   const modules = {
-    cluster,
-    layout: LAYOUT,
-    payers: {
-      tally: { view: tally },
-      settledAt: () => (settled += transfersPerLook),
-      spendTwice: () => undefined,
-    },
-    audit: async () => ({ verdict: 'pass', compared: { settled } }),
+    books: { check: () => [check], stopwatch: () => () => 0, settledAt: () => (settled += transfersPerLook) },
+    zeca: { spend: () => undefined },
+    activeProcess: () => 'north-1',
+    audit: async () => ({ results: { verdict: 'pass', checks: [] } }),
     faults,
-    recoveries: { of: () => 'over' },
     view: () => view,
     apply,
   };
-  const tour = new Tour(modules as unknown as TourModules, { readMs: 0, transfers: 100, budgetMs: 0 });
+  const tour = new Tour(
+    modules as unknown as TourModules,
+    { readMs: 0, transfers: 100, budgetMs: 0 },
+    stop.signal,
+  );
   const step = (name: TourStepName) => view.tour?.steps.find((one) => one.name === name);
-  return { events, stop, step, tally, play: () => tour.play(stop.signal) };
+  return { events, stop, step, check, play: () => tour.play() };
 }

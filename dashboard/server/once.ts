@@ -14,8 +14,8 @@ export interface TourOutput {
 }
 
 const WORDS = { en: ENGLISH, pt: PORTUGUESE } as const;
-/** Nobody reads along, so a step lasts for one round of payments. */
-const PACE: TourPace = { readMs: 0, transfers: 10 };
+/** Nobody reads along, so a step lasts for two seconds of payments. */
+const PACE: TourPace = { readMs: 0, transfers: 20 };
 
 /** Resolves when the tour has ended, or the signal has stopped it. */
 export async function playTour(
@@ -35,8 +35,10 @@ export async function playTour(
     steps = event.tour.steps;
     if (!event.tour.running) ended.abort();
   };
-  const room = new Room(modules, follow, { pace: PACE });
-  await Promise.all([room.run(AbortSignal.any([ended.signal, signal])), room.execute({ do: 'tour' })]);
+  const room = new Room(modules, follow, { pace: PACE, sessions: 1 });
+  const running = room.run(AbortSignal.any([ended.signal, signal]));
+  await Promise.race([running, room.opened.then(() => room.execute({ do: 'tour' }))]);
+  await running;
   print(words.tourEnded(steps.filter(({ state }) => state === 'pass').length, steps.length));
   return verdictOf(steps);
 }
@@ -48,14 +50,12 @@ export function verdictOf(steps: readonly Pick<TourStep, 'state'>[]): 'pass' | '
 }
 
 /** @returns null for a state that is not worth a line */
-function lineOf({ name, node, state, tookMs, detail }: TourStep, language: Language): string | null {
+function lineOf({ name, node, state, detail }: TourStep, language: Language): string | null {
   if (state === 'waiting' || state === 'running' || state === 'skipped') return null;
   const [words, figures] = [WORDS[language], figuresOf(language)];
   const { title, hypothesis } = words.step[name](node ?? '');
   if (state === 'announced') return `${title}: ${hypothesis}`;
-  return [
-    `  ${words.verdict[state]}`,
-    ...(tookMs === null ? [] : [figures.duration(tookMs)]),
-    ...(detail === null ? [] : [words.detail(detail, figures)]),
-  ].join(' · ');
+  return [`  ${words.verdict[state]}`, ...(detail === null ? [] : [words.detail(detail, figures)])].join(
+    ' · ',
+  );
 }

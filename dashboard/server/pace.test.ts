@@ -1,4 +1,4 @@
-import { answerTimeoutMs, beatsPerRound, pauseBetween, paymentsPerRound } from './pace.ts';
+import { answerTimeoutMs, pauseBetween, slowdownOf } from './pace.ts';
 
 describe('what the demo asks of its nodes', () => {
   it.each([
@@ -11,14 +11,10 @@ describe('what the demo asks of its nodes', () => {
   });
 
   it('pays less in a crowd', () => {
-    expect([3, 5, 10, 20].map(paymentsPerRound)).toEqual([10, 10, 10, 4]);
+    expect([5, 10, 20, 50].map(slowdownOf)).toEqual([1, 2, 2.5, 2.5]);
   });
 
   it('waits longer for an answer in a crowd', () => {
     expect([3, 10, 20, 50].map(answerTimeoutMs)).toEqual([2000, 2000, 8000, 20_000]);
-  });
-
-  it('reads the books of many nodes less often', () => {
-    expect([3, 5, 10, 20].map(beatsPerRound)).toEqual([1, 1, 2, 4]);
   });
 });

@@ -52,12 +52,7 @@ export function answerTimeoutMs(nodes: number): number {
   return isCrowd(nodes) ? (ANSWER_TIMEOUT_MS * nodes) / FULL_RATE_NODES : ANSWER_TIMEOUT_MS;
 }
 
-/** @returns the beats between two rounds of payments and reports: 1 with five nodes, 4 with twenty */
-export function beatsPerRound(nodes: number): number {
-  return Math.max(1, Math.round(nodes / FULL_RATE_NODES));
-}
-
-/** @returns the payments at each site in a round. A site puts simultaneous payments into a few writes. */
-export function paymentsPerRound(nodes: number): number {
-  return isCrowd(nodes) ? 4 : 10;
+/** @returns how many times longer the payers wait between two payments: 1 with five nodes, 2.5 in a crowd */
+export function slowdownOf(nodes: number): number {
+  return Math.max(1, Math.min(2.5, nodes / FULL_RATE_NODES));
 }

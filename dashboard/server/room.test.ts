@@ -1,54 +1,44 @@
 import { randomBytes } from 'node:crypto';
-import type { RoomEvent } from '../room/model.ts';
+import { TOUR_STEPS } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
-import { History } from '../../chaos/core/history/history.ts';
+import { verifyPack } from '../../chaos/pack/verify.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { openCluster } from '../../chaos/lattice/cluster/open.ts';
-import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
-import type { Audit } from './audit.ts';
-import type { FaultEvidence } from './faults.ts';
-import { layoutOf } from './layout.ts';
-import { ISSUED } from './payers.ts';
+import { LATTICE } from '../../chaos/lattice/target.ts';
 import { Room } from './room.ts';
 import { RoomRefusal } from './server.ts';
+import { Sessions } from './sessions.ts';
 
 const BUDGET_MS = 60_000;
 
 describe('the control room on real nodes', () => {
   let cluster: RealCluster;
-  let ledger: Ledger;
   let room: Room;
   let running: Promise<void>;
   const ended = new AbortController();
-  const events: RoomEvent[] = [];
 
   beforeAll(async () => {
     cluster = await openCluster('processes', {
-      nodes: 4,
+      nodes: 5,
       zones: ['a', 'b'],
       runId: `room-${randomBytes(4).toString('hex')}`,
     });
-    const layout = layoutOf(
-      cluster.nodes.map(({ name }) => name),
-      [],
-    );
-    ledger = await Ledger.start({ cluster, sites: layout.sites, issued: ISSUED });
-    room = new Room({ cluster, ledger, layout, history: new History(null) }, (event) => events.push(event), {
+    room = new Room({ cluster, sessions: new Sessions(cluster, new EventTarget()) }, () => undefined, {
       pace: { readMs: 0, transfers: 10 },
     });
     running = room.run(ended.signal);
+    await room.opened;
     await seen(() => room.view.cluster.nodes.every(({ said }) => said?.mode === 'P2P'));
   }, 3 * BUDGET_MS);
   afterAll(async () => {
     ended.abort();
     await running;
-    await ledger.close();
     expect((await cluster.close()).leftovers).toEqual([]);
   }, BUDGET_MS);
 
   it('shows the zone that each node names', () => {
-    expect(room.view.cluster.nodes.map(({ zone }) => zone)).toEqual(['a', 'b', null, null]);
+    expect(room.view.cluster.nodes.map(({ zone }) => zone)).toEqual(['a', 'b', null, null, null]);
   });
 
   it(
@@ -57,22 +47,10 @@ describe('the control room on real nodes', () => {
       await room.execute({ do: 'tour' });
       await expect(room.execute({ do: 'tour' })).rejects.toThrow(RoomRefusal);
       await seen(() => room.view.tour?.running === false, 3 * BUDGET_MS);
-      const states = Object.fromEntries(
-        (room.view.tour?.steps ?? []).map(({ name, state }) => [name, state]),
-      );
-      expect(states).toMatchObject({
-        cutP2p: 'pass',
-        cutHttp: 'pass',
-        kill: 'pass',
-        split: 'pass',
-        twice: 'pass',
-        heal: 'pass',
-        audit: 'pass',
-      });
-      expect(room.view.twice?.attempts.map(({ outcome }) => outcome)).toEqual([
-        'settled',
-        'funds-unreachable',
-      ]);
+      expect(room.view.tour?.steps).toMatchObject(TOUR_STEPS.map((name) => ({ name, state: 'pass' })));
+      const { runs } = await verifyPack(room.pack ?? '', null, { builtIn: LATTICE });
+      expect(runs.map(({ results }) => results.verdict)).toEqual(['pass']);
+      await seen(() => room.view.books?.isClosed === false);
       expect(faultsInForce(room.view)).toEqual([]);
       expect(cluster.nodes.every(({ state }) => state === 'running')).toBe(true);
     },
@@ -114,7 +92,7 @@ describe('the control room on real nodes', () => {
     async () => {
       await room.execute({ do: 'conflict' });
       expect(room.view.conflict?.siblings).toHaveLength(1);
-      expect(room.view.conflict?.agreeing).toEqual(['node1', 'node2', 'node3', 'node4']);
+      expect(room.view.conflict?.agreeing).toEqual(['node1', 'node2', 'node3', 'node4', 'node5']);
       await room.execute({ do: 'settle' });
       expect(room.view.conflict).toMatchObject({ settled: true, siblings: [] });
       await expect(room.execute({ do: 'settle' })).rejects.toThrow(RoomRefusal);
@@ -134,35 +112,18 @@ describe('the control room on real nodes', () => {
   });
 
   it(
-    'gathers evidence: every fault with its proof, an audit that allows for a visitor, signed roots',
+    'shows the size of an outage, which no checker blames on a site without a quorum',
     async () => {
-      const visit = { id: 'north.visit', from: 'Aurora', to: 'Serra', amount: 1 };
-      expect((await ledger.processes[0]?.pay(visit, 30_000))?.outcome).toBe('settled');
-      const evidence = JSON.parse(JSON.stringify(await room.evidence())) as {
-        readonly faults: readonly { readonly id: number; readonly evidence: FaultEvidence }[];
-        readonly history: readonly { readonly value: unknown }[];
-        readonly audit: Audit;
-        readonly genesis: { readonly sites: readonly unknown[] };
-        readonly nodes: readonly { readonly root: { readonly signature: string } }[];
-        readonly events: readonly unknown[];
-      };
-      expect(evidence.faults.length).toBeGreaterThanOrEqual(6);
-      for (const { id, evidence: kept } of evidence.faults) {
-        expect(kept.inForce?.checks.length).toBeGreaterThan(0);
-        expect(evidence.history.map(({ value }) => value)).toContainEqual(
-          expect.objectContaining({ id, phase: 'begun' }),
-        );
-      }
-      expect(evidence.audit).toMatchObject({
-        verdict: 'pass',
-        replay: { output: expect.stringMatching(/^sound/m) },
-      });
-      expect(evidence.audit.compared?.settled).toBeGreaterThan(0);
-      expect(evidence.genesis.sites).toHaveLength(2);
-      expect(evidence.nodes.every(({ root }) => root.signature.length > 0)).toBe(true);
-      expect(evidence.events.length).toBeGreaterThan(10);
+      for (const node of ['node1', 'node2']) await room.execute({ do: 'kill', node });
+      await seen(() => (room.view.books?.sites[0]?.waiting ?? 0) > 40);
+      expect(room.view.books?.sites.map(({ isPaying }) => isPaying)).toEqual([false, true]);
+      expect(room.view.books?.sites[0]?.longestPauseMs).toBeGreaterThan(2_000);
+      await room.execute({ do: 'audit' });
+      const { runs } = await verifyPack(room.pack ?? '', null, { builtIn: LATTICE });
+      expect(runs.flatMap(({ checks }) => checks.filter(({ verdict }) => verdict === 'fail'))).toEqual([]);
+      expect(faultsInForce(room.view)).toEqual([]);
     },
-    BUDGET_MS,
+    3 * BUDGET_MS,
   );
 
   function mode(name: string): string | undefined {

@@ -1,28 +1,26 @@
 /**
- * The control room behind the page: it watches a cluster, lets payers use its ledger, and carries out the page's
- * commands. Every event goes through `apply`, so the room and its pages build their views from the same events.
+ * The control room behind the page: it watches a cluster and its ledger, and carries out the page's commands. Every
+ * event goes through `apply`, so the room and its pages build their views from the same events.
  */
-import { errorMessage, poll } from '../../chaos/plugin.ts';
-import type { History, Op } from '../../chaos/plugin.ts';
+import assert from 'node:assert/strict';
+import { errorMessage, poll, type Lab } from '../../chaos/plugin.ts';
 import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
 import type { Command } from '../room/commands.ts';
-import type { ConflictView, Layout, RoomEvent, RoomView } from '../room/model.ts';
+import type { ConflictView, RoomEvent, RoomView } from '../room/model.ts';
 import { emptyRoom, reduceRoom } from '../room/reduce.ts';
 import type { StatusSnapshot } from '../view.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import type { EntryResponse } from '../../node/http/schemas.ts';
-import type { Ledger } from '../../chaos/lattice/ledger/sites.ts';
+import { Books } from './books.ts';
 import { Clients } from './clients.ts';
 import { pause, until } from './patience.ts';
 import { watchCluster } from './watch.ts';
-import { auditLedger } from './audit.ts';
-import { gatherEvidence } from './evidence.ts';
 import { Faults } from './faults.ts';
-import { Payers } from './payers.ts';
-import { Recoveries } from './recovery.ts';
 import { RoomRefusal } from './server.ts';
+import type { Closed, Session, Sessions } from './sessions.ts';
 import { PITCH_PACE, Tour } from './tour.ts';
 import type { TourPace } from './tour.ts';
+import { Zeca } from './zeca.ts';
 
 /** How often a clock event tells the pages that the room is alive. */
 const TICK_MS = 500;
@@ -34,61 +32,60 @@ const CONFLICT_TRIES = 20;
 /** How long a command waits for a node. */
 const COMMAND_BUDGET_MS = 30_000;
 const SPREADING = { budgetMs: COMMAND_BUDGET_MS, everyMs: 50 } as const;
-/** So many events, and so many lines of the history, are kept for the evidence of the session. */
-const FACTS_KEPT = 20_000;
+/** The checkers keep a whole session in memory. So an old one is closed: when nothing goes on, or else in any case. */
+const SESSION_MS_MAX = { calm: 1_800_000, busy: 7_200_000 };
 
 export interface RoomModules {
   readonly cluster: RealCluster;
-  readonly ledger: Ledger;
-  readonly layout: Layout;
-  /** gets each phase of each fault */
-  readonly history: History;
+  readonly sessions: Sessions;
 }
 
 export interface RoomOptions {
   readonly pace?: TourPace;
+  /** how many sessions it opens; default: without end */
+  readonly sessions?: number;
 }
 
 export class Room {
   readonly #cluster: RealCluster;
+  readonly #sessions: Sessions;
   readonly #clients: Clients;
   readonly #patientClients: Clients;
-  readonly #ledger: Ledger;
-  readonly #layout: Layout;
-  readonly #payers: Payers;
   readonly #faults: Faults;
-  readonly #recoveries: Recoveries;
-  readonly #pace: TourPace;
+  readonly #options: RoomOptions;
   readonly #published: (event: RoomEvent) => void;
   readonly #lastStatus = new Map<string, string>();
-  readonly #facts: RoomEvent[] = [];
-  readonly #history: Op[] = [];
+  readonly #opened = Promise.withResolvers<void>();
   #view: RoomView;
+  /** of the latest session */
+  #ledger: { readonly books: Books; readonly zeca: Zeca } | null = null;
+  /** Nothing has been done in this session, so the last one is what visitors have seen. */
+  #isUntouched = true;
   #tour: { readonly ended: Promise<void>; readonly stop: AbortController } | null = null;
   #conflicts = 0;
   #showings = 0;
 
   /** @param published gets every event after it has changed the view */
   constructor(
-    { cluster, ledger, layout, history }: RoomModules,
+    { cluster, sessions }: RoomModules,
     published: (event: RoomEvent) => void,
     options: RoomOptions = {},
   ) {
-    this.#cluster = cluster;
-    this.#published = published;
-    this.#pace = options.pace ?? PITCH_PACE;
+    [this.#cluster, this.#sessions, this.#published, this.#options] = [cluster, sessions, published, options];
     this.#view = emptyRoom(Date.now(), cluster.backend);
     this.#clients = new Clients(cluster);
     this.#patientClients = new Clients(cluster, COMMAND_BUDGET_MS);
-    this.#ledger = ledger;
-    this.#layout = layout;
-    this.#payers = new Payers({ ledger, layout, apply: this.apply });
-    this.#recoveries = new Recoveries(cluster, this.#clients, this.apply);
-    this.#faults = new Faults(cluster, history, {
-      apply: this.apply,
-      changed: (fault, after, from) => this.#recoveries.begin(fault, after, from),
-    });
-    history.listen((op) => keep(this.#history, op));
+    this.#faults = new Faults(cluster, () => this.#session(), this.apply);
+  }
+
+  /** Resolves when the first session is open. */
+  get opened(): Promise<void> {
+    return this.#opened.promise;
+  }
+
+  /** The file of the last closed session. */
+  get pack(): string | null {
+    return this.#sessions.last?.pack ?? null;
   }
 
   get view(): RoomView {
@@ -106,25 +103,33 @@ export class Room {
     // An event changes the view, so the next status is news even if it equals the last one.
     if (slim.type === 'lattice') this.#lastStatus.delete(slim.node);
     this.#view = reduceRoom(this.#view, slim);
-    if (FACTUAL.has(slim.type)) keep(this.#facts, slim);
+    if (slim.type === 'begun' || slim.type === 'zeca') this.#isUntouched = false;
     this.#published(slim);
   };
 
-  /** Resolves when everything has ended after the signal. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { nodes } = this.#cluster;
-    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'started', nodes: nodes.length } });
+  /** Resolves when everything has ended after the signal. @throws if a session cannot be opened */
+  async run(given: AbortSignal): Promise<void> {
+    const failed = new AbortController();
+    const signal = AbortSignal.any([given, failed.signal]);
+    // A tour lifts its faults in the session, so the session ends after it.
+    const afterTour = new AbortController();
+    const endTour = async (): Promise<void> => {
+      await this.#tick(signal);
+      this.#tour?.stop.abort();
+      await this.#tour?.ended;
+      afterTour.abort(signal.reason);
+    };
+    const fact = { type: 'started', nodes: this.#cluster.nodes.length } as const;
+    void this.opened.then(() => this.apply({ type: 'fact', at: Date.now(), fact }));
     await Promise.all([
       watchCluster({ cluster: this.#cluster, clients: this.#clients, apply: this.apply }, signal),
-      this.#payers.run(signal),
-      this.#recoveries.watch(signal),
-      this.#tick(signal),
+      this.#runSessions(afterTour.signal).catch((error: unknown) => failed.abort(error)),
+      endTour(),
       this.#proveFaults(signal),
     ]);
-    this.#tour?.stop.abort();
-    await this.#tour?.ended;
     this.#clients.close();
     this.#patientClients.close();
+    failed.signal.throwIfAborted();
   }
 
   async execute(command: Command): Promise<void> {
@@ -151,8 +156,16 @@ export class Room {
         return this.#conflict();
       case 'settle':
         return this.#settle();
-      case 'spend-twice':
-        return this.#payers.spendTwice();
+      case 'kill-ledger':
+        await this.#faults.inject({ kind: command.do, process: command.process });
+        return;
+      case 'spend':
+        this.#session();
+        return this.#ledger?.zeca.spend(command.kind);
+      case 'audit':
+        this.#refuseDuringTour();
+        if (!this.#isUntouched || this.pack === null) await this.#audit();
+        return;
       case 'tour':
         return this.#startTour();
       case 'stop-tour':
@@ -161,17 +174,43 @@ export class Room {
     }
   }
 
-  evidence(): Promise<unknown> {
-    return gatherEvidence({
-      cluster: this.#cluster,
-      clients: this.#patientClients,
-      ledger: this.#ledger,
-      payers: this.#payers,
-      view: this.#view,
-      facts: this.#facts,
-      faults: this.#faults.evidence,
-      history: this.#history,
+  #runSessions(signal: AbortSignal): Promise<void> {
+    const longestMs = new Map<string, number>();
+    let books: Books;
+    const opened = (session: Session): void => {
+      this.#ledger = { books, zeca: new Zeca(session, () => this.#sessions.current === session, this.apply) };
+      this.#showBooks();
+      this.#opened.resolve();
+    };
+    const opening = (lab: Lab): unknown => (books = new Books(lab, longestMs, this.apply));
+    return this.#sessions.run({ opening, opened }, signal, this.#options.sessions);
+  }
+
+  #session(): Session {
+    if (this.#sessions.current !== null) return this.#sessions.current;
+    throw new RoomRefusal(
+      'The books are closed for the audit. Wait a moment.',
+      'Os livros estão fechados para a auditoria. Aguarde.',
+    );
+  }
+
+  async #audit(): Promise<Closed> {
+    const closed = Promise.withResolvers<Closed>();
+    await this.#faults.healAll(() => {
+      this.#session();
+      closed.resolve(this.#sessions.close());
     });
+    const { results } = await closed.promise;
+    this.#isUntouched = true;
+    this.apply({ type: 'fact', at: Date.now(), fact: { type: 'audited', verdict: results.verdict } });
+    return closed.promise;
+  }
+
+  #showBooks(): void {
+    const [session, shown] = [this.#sessions.current, this.#view.books];
+    const books =
+      session === null ? shown && { ...shown, isClosed: true } : this.#ledger?.books.view(session.payers);
+    if (books) this.apply({ type: 'books', at: Date.now(), books });
   }
 
   async #write(name: string, key: string, value: string): Promise<void> {
@@ -283,24 +322,27 @@ export class Room {
       .catch(() => null);
   }
 
-  async #startTour(): Promise<void> {
+  #refuseDuringTour(): void {
     if (this.#tour !== null)
       throw new RoomRefusal('The tour is under way.', 'O roteiro já está em andamento.');
+  }
+
+  async #startTour(): Promise<void> {
+    this.#refuseDuringTour();
+    const { payers } = this.#session();
     const stop = new AbortController();
     const modules = {
-      cluster: this.#cluster,
-      layout: this.#layout,
-      payers: this.#payers,
-      audit: (budgetMs: number) => auditLedger(this.#ledger, this.#payers, budgetMs),
+      ...(this.#ledger ?? assert.fail('an open session has its books')),
       faults: this.#faults,
-      recoveries: this.#recoveries,
+      activeProcess: () => payers.gateways[0]?.preferred.name ?? '',
+      audit: () => this.#audit(),
       view: () => this.#view,
       apply: this.apply,
     };
     // The tour counts as under way while the faults are lifted, so it can be stopped then, but not started again.
     const healed = this.#faults.healAll();
     const ended = healed
-      .then(() => new Tour(modules, this.#pace).play(stop.signal))
+      .then(() => new Tour(modules, this.#options.pace ?? PITCH_PACE, stop.signal).play())
       .catch((error: unknown) => this.#showError(error))
       .finally(() => (this.#tour = null));
     this.#tour = { ended, stop };
@@ -308,8 +350,16 @@ export class Room {
   }
 
   async #tick(signal: AbortSignal): Promise<void> {
+    let aging: Promise<unknown> | null = null;
     while (!signal.aborted) {
       this.apply({ type: 'clock', at: Date.now() });
+      this.#showBooks();
+      const ageMs = performance.now() - (this.#sessions.current?.openedAt ?? Infinity);
+      const isCalm = this.#tour === null && this.#faults.active.length === 0;
+      if (ageMs > SESSION_MS_MAX[isCalm ? 'calm' : 'busy'])
+        aging ??= this.#audit()
+          .catch((error: unknown) => this.#showError(error))
+          .finally(() => (aging = null));
       await pause(TICK_MS, signal);
     }
   }
@@ -329,24 +379,6 @@ export class Room {
   #running(): readonly LatticeNode[] {
     return this.#cluster.nodes.filter(({ state }) => state === 'running');
   }
-}
-
-/** Events that are kept as evidence. Status and account events come by the thousand and add nothing. */
-const FACTUAL: ReadonlySet<RoomEvent['type']> = new Set([
-  'node',
-  'reach',
-  'begun',
-  'proof',
-  'ended',
-  'recovery',
-  'tour',
-  'twice',
-  'conflict',
-  'fact',
-]);
-
-function keep<T>(kept: T[], one: T): void {
-  if (kept.push(one) > FACTS_KEPT) kept.shift();
 }
 
 /** In a large cluster, only the links of the active view are shown. Other links are short-lived. */

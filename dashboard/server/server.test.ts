@@ -26,7 +26,7 @@ describe('the control room over HTTP', () => {
         if (command.do === 'settle') throw new Error('the lab is on fire');
         done.push(command);
       },
-      evidence: async () => ({ schema: 'test' }),
+      pack: import.meta.filename,
     };
     server = await listenOn(
       roomApp({ page: PAGE, feed, handlers }, { token: TOKEN, hosts: ['room.example'] }),
@@ -131,8 +131,8 @@ describe('the control room over HTTP', () => {
 
   it('hands the evidence out as a file', async () => {
     const answer = await ask('GET', '/room/evidence');
-    expect(answer.headers['content-disposition']).toMatch(/aethel-evidence-.*\.json/);
-    expect(JSON.parse(answer.body)).toEqual({ schema: 'test' });
+    expect(answer.headers['content-disposition']).toMatch(/attachment.*server\.test\.ts/);
+    expect(answer.body).toContain('hands the evidence out');
   });
 
   it('answers other methods with 405 and other paths with 404', async () => {
@@ -190,5 +190,5 @@ interface Answer {
 
 const never = {
   execute: async (): Promise<void> => undefined,
-  evidence: async (): Promise<unknown> => null,
+  pack: null,
 };

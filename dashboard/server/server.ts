@@ -4,6 +4,7 @@
  */
 import http from 'node:http';
 import { once } from 'node:events';
+import path from 'node:path';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
 import { errorMessage } from '../../chaos/plugin.ts';
@@ -16,8 +17,8 @@ import type { Door } from './guard.ts';
 export interface RoomHandlers {
   /** Carries out a command. Throws RoomRefusal if that is not possible now. */
   readonly execute: (command: Command) => Promise<void>;
-  /** everything that this session can show, as JSON */
-  readonly evidence: () => Promise<unknown>;
+  /** the file of the latest evidence pack; null: there is none yet */
+  readonly pack: string | null;
 }
 
 /** The command is valid but not possible now: for example, the fault is over, or the node is already down. */
@@ -90,9 +91,9 @@ export function roomApp(
     }
   });
 
-  app.get('/room/evidence', async (_request, response) => {
-    response.attachment(`aethel-evidence-${new Date().toISOString().replaceAll(/[:.]/g, '-')}.json`);
-    response.type('application/json').send(`${JSON.stringify(await handlers.evidence(), null, 2)}\n`);
+  app.get('/room/evidence', (_request, response) => {
+    if (handlers.pack === null) problem(response, 404, 'Not found', 'No session has been audited yet.');
+    else response.download(handlers.pack, path.basename(handlers.pack), { dotfiles: 'allow' });
   });
 
   app.get(['/', '/{*path}'], (request, response) => {

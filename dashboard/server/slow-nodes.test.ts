@@ -1,11 +1,9 @@
 /** The room's commands on a slow machine. The nodes are stand-ins, and the time is virtual. */
 import type { ConflictView } from '../room/model.ts';
-import { History } from '../../chaos/core/history/history.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
 import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { Clients } from './clients.ts';
-import { layoutOf } from './layout.ts';
 import { Room } from './room.ts';
 import type { RoomModules } from './room.ts';
 
@@ -16,7 +14,7 @@ const cluster = {
   backend: 'processes',
   nodes: NAMES.map((name) => ({ name, state: 'running', url: 'http://127.0.0.1:1' })),
 } as unknown as RealCluster;
-const modules = { cluster, layout: layoutOf(NAMES, []), history: new History(null) } as RoomModules;
+const modules = { cluster } as RoomModules;
 
 interface Written {
   readonly key: string;

@@ -6,11 +6,9 @@ import type { RoomEvent } from '../room/model.ts';
 import type { StatusSnapshot } from '../view.ts';
 import type { LatticeEvent, LinkState, LungName, SyncMode } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
-import { History } from '../../chaos/core/history/history.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { Clients } from './clients.ts';
-import { layoutOf } from './layout.ts';
 import { Room, type RoomModules } from './room.ts';
 import { watchCluster } from './watch.ts';
 
@@ -108,10 +106,7 @@ async function watchedNode() {
     return request.promise;
   };
   const published: RoomEvent[] = [];
-  const room = new Room(
-    { cluster, layout: layoutOf(['node1'], []), history: new History(null) } as RoomModules,
-    (event) => published.push(event),
-  );
+  const room = new Room({ cluster } as RoomModules, (event) => published.push(event));
   const ending = new AbortController();
   const clients = { to: () => ({ status }) } as unknown as Clients;
   const watching = watchCluster({ cluster, clients, apply: room.apply }, ending.signal);

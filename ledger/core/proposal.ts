@@ -1,7 +1,10 @@
-/** What a site writes into its next entry. A proposal changes nothing: it counts only if it becomes final. */
-import { Draft, type Books } from './books.ts';
-import { homeOf, OPERATIONS_MAX, sum } from './schema.ts';
+/** What a site writes into its next entry. A proposal changes nothing: it counts only if its witnesses choose it. */
+import assert from 'node:assert/strict';
+import type { Book } from './book.ts';
+import { Draft } from './draft.ts';
+import { sum } from './schema.ts';
 import type { Operation, Outcome, Transfer } from './schema.ts';
+import { channelOf, EXCHANGES_MAX, inTransit } from './state.ts';
 
 /** A transfer that has no outcome yet. */
 export interface Waiting {
@@ -11,83 +14,97 @@ export interface Waiting {
 }
 
 export interface Situation {
-  readonly books: Books;
-  readonly site: string;
-  /** the other sites that answer */
-  readonly reachable: readonly string[];
-  /** oldest first */
+  readonly book: Book;
+  readonly peers: readonly Book[];
+  /** those that answer */
+  readonly reachable: readonly Book[];
+  /** oldest first; none of their ids is used */
   readonly waiting: Iterable<Waiting>;
+  readonly now: number;
 }
 
-/** The rest of an entry is left for grants, so that a busy site still answers its peers. */
-const BEFORE_GRANTS_MAX = 150;
+/** A value of the lattice has 64 KiB. Transfers leave a part of it, so that a busy site still answers its peers. */
+const BYTES_MAX = { transfers: 56_000, entry: 62_000 };
+/** An operation is stored as a string, in which its quotes are escaped. */
+const ESCAPES_MAX = 26;
 
-export function propose(situation: Situation): readonly Operation[] {
-  const { books, site, waiting } = situation;
-  const draft = new Draft(books, site);
+export function propose(situation: Situation): Draft {
+  const { book, peers, waiting, now } = situation;
+  const draft = new Draft(book, now);
+  let bytes = 0;
   const add = (operation: Operation): void => {
-    if (draft.operations.length < OPERATIONS_MAX) draft.add(operation);
+    if (bytes > BYTES_MAX.entry) return;
+    bytes += JSON.stringify(operation).length + ESCAPES_MAX;
+    assert.equal(draft.add(operation), null, 'a site proposes only what its rules allow');
   };
-  for (const peer of books.sites)
-    for (const grant of books.channel(site, peer).grants) add({ ...grant, type: 'credit', peer });
+  for (const { state } of peers)
+    for (const grant of inTransit(state, book.state)) {
+      // This process may have read the grant before the request, which a rival has written.
+      const [request] = channelOf(draft.state, state.site).requests;
+      if (request?.number === grant.number && request.account === grant.account)
+        add({ ...grant, type: 'credit', peer: state.site });
+    }
 
   /** accounts whose money this site is collecting */
   const collecting = new Set<string>();
-  for (const one of waiting) {
-    if (draft.operations.length >= BEFORE_GRANTS_MAX) break;
-    const { transfer } = one;
-    if (homeOf(transfer.id) !== site) add({ ...transfer, type: 'forward' });
-    else if (draft.canPay(transfer.from, transfer.amount))
-      add({ ...transfer, type: 'transfer', outcome: 'settled' });
+  for (const one of book.isFull(now) ? [] : waiting) {
+    if (bytes > BYTES_MAX.transfers) break;
+    const plan = planFor(one, draft, situation);
+    if (typeof plan === 'string') add({ type: 'transfer', ...one.transfer, outcome: plan });
     else {
-      const plan = planFor(one, draft, situation);
-      if ('outcome' in plan) add({ ...transfer, type: 'transfer', ...plan });
-      else {
-        if (plan.amount > 0) collecting.add(transfer.from);
-        for (const peer of plan.peers) {
-          const number = draft.nextNumber({ type: 'request', peer });
-          add({ type: 'request', peer, number, account: transfer.from, amount: plan.amount });
-        }
+      const { from: account } = one.transfer;
+      if (plan.amount > 0) collecting.add(account);
+      for (const peer of plan.peers) {
+        const { credited, requests } = channelOf(draft.state, peer);
+        if (requests.length < EXCHANGES_MAX && !requests.some((request) => request.account === account))
+          add({
+            type: 'request',
+            peer,
+            number: credited + requests.length + 1,
+            account,
+            amount: plan.amount,
+          });
       }
     }
   }
 
-  for (const peer of books.sites)
-    for (const { number, account, amount: wanted } of books.channel(peer, site).requests) {
-      // If two sites collect the same money, the earlier one in the genesis keeps it. Else they would swap for ever.
-      const keeps = collecting.has(account) && books.sites.indexOf(site) < books.sites.indexOf(peer);
+  const { site } = book.state;
+  for (const { state } of peers)
+    for (const { number, account, amount: wanted } of channelOf(state, site).requests) {
+      if (number !== channelOf(draft.state, state.site).granted + 1) continue;
+      // If two sites collect the same money, the first by name keeps it. Else they would swap for ever.
+      const keeps = collecting.has(account) && site < state.site;
       const share = draft.shareOf(account);
       // At least half, so that the peer's next payments need no request.
       const amount = keeps || wanted === 0 ? 0 : Math.min(share, Math.max(wanted, Math.floor(share / 2)));
-      add({ type: 'grant', peer, number, account, amount });
+      add({ type: 'grant', peer: state.site, number, account, amount });
     }
-  return draft.operations;
+  return draft;
 }
 
 /**
- * For a transfer that exceeds this site's share: its rejection, or whom to ask for how much. It is rejected only after
- * every reachable peer has answered a later request, because that peer may have just settled a payment to the payer.
+ * The outcome of a transfer, or whom to ask for how much. It is rejected only after every reachable peer has answered a
+ * later request, because that peer may have just settled a payment to the payer.
  */
 function planFor(
-  { transfer: { from, amount }, requestsBefore }: Waiting,
+  { transfer: { id, from, amount }, requestsBefore }: Waiting,
   draft: Draft,
-  { books, site, reachable }: Situation,
-): { readonly outcome: Outcome } | { readonly peers: readonly string[]; readonly amount: number } {
-  const heldAt = (peer: string): number => books.shareOf(peer, from) + books.inTransitTo(peer, from);
-  const hasAnswered = (peer: string): boolean =>
-    books.channel(site, peer).counts.grant > (requestsBefore.get(peer) ?? 0);
-  const isAsked = (peer: string): boolean =>
-    books.channel(site, peer).requests.some(({ account }) => account === from) ||
-    draft.operations.some((one) => one.type === 'request' && one.peer === peer && one.account === from);
+  { book, peers, reachable }: Situation,
+): Outcome | { readonly peers: readonly string[]; readonly amount: number } {
+  if (draft.isLate(id)) return 'expired';
+  if (draft.canPay(from, amount)) return 'settled';
+  const heldAt = (peer: Book): number => {
+    const coming = [book, ...peers].flatMap(({ state }) => inTransit(state, peer.state));
+    return (peer.shares.get(from) ?? 0) + sum(coming.map((one) => (one.account === from ? one.amount : 0)));
+  };
+  const hasAnswered = ({ state: { site } }: Book): boolean =>
+    channelOf(draft.state, site).credited > (requestsBefore.get(site) ?? 0);
   const shortfall = amount - draft.shareOf(from);
   const isCovered = sum(reachable.map(heldAt)) >= shortfall;
-  if (!isCovered && reachable.every(hasAnswered)) {
-    const elsewhere = sum(books.sites.filter((other) => other !== site).map(heldAt));
-    return { outcome: elsewhere >= shortfall ? 'funds-unreachable' : 'no-funds' };
-  }
+  // What we know of an unreachable peer is old, so `no-funds` might be untrue.
+  if (!isCovered && reachable.every(hasAnswered))
+    return reachable.length < peers.length ? 'funds-unreachable' : 'no-funds';
   // A payment that cannot succeed asks for nothing, so that it leaves the shares where they are.
-  const peers = reachable.filter(
-    (peer) => !isAsked(peer) && (isCovered ? heldAt(peer) > 0 : !hasAnswered(peer)),
-  );
-  return { peers, amount: isCovered ? shortfall : 0 };
+  const asked = reachable.filter((peer) => (isCovered ? heldAt(peer) > 0 : !hasAnswered(peer)));
+  return { peers: asked.map(({ state }) => state.site), amount: isCovered ? shortfall : 0 };
 }

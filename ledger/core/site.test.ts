@@ -1,270 +1,256 @@
-import assert from 'node:assert/strict';
-import fc from 'fast-check';
-import { volume } from '../../test/support/volume.ts';
-import { Books } from './books.ts';
-import { sum } from './schema.ts';
-import type { Entry, EntryBody, Transfer } from './schema.ts';
-import { SILENT_READS_MAX, Site, type Input } from './site.ts';
+import { oneOf } from '../../chaos/core/util/seeded.ts';
+import { keyOf, replayed, World } from '../../test/support/ledger-world.ts';
+import { integerFromEnv, volume } from '../../test/support/volume.ts';
+import { accountsOf } from './balances.ts';
+import { deadlineOf, sum, type Transfer } from './schema.ts';
+
+const [NORTH, NORTH_2, SOUTH, SOUTH_2] = [0, 1, 2, 3];
 
 describe('connected sites', () => {
   it('let a payer spend the whole balance at one of them, and no more', () => {
-    const world = new World(['north', 'south', 'west']);
-    expect(world.pay('south.1', 300)).toBe('settled');
-    expect(world.pay('north.1', 1)).toBe('no-funds');
+    const world = new World();
+    expect([world.pay(SOUTH, 200, 4_000), world.pay(NORTH, 1, 4_000)]).toEqual(['settled', 'no-funds']);
   });
 
   it('let a payee spend at one what another has just settled', () => {
     const world = new World();
-    world.submit('north', { id: 'north.1', from: 'bia', to: 'ana', amount: 100 });
-    world.work('north');
-    world.submit('south', transfer('south.1', 300));
-    world.work('south');
-    world.run();
-    expect(world.outcomeAt('south', 'south.1')).toBe('settled');
+    world.submit(NORTH, { ...world.transfer(NORTH, 100), from: 'bia', to: 'ana' });
+    expect(world.pay(SOUTH, 300)).toBe('settled');
   });
 
   it('settle exactly one of two payments of the whole balance', () => {
     const world = new World();
-    for (const site of ['north', 'south']) world.submit(site, transfer(`${site}.1`, 200));
-    for (const site of ['north', 'south']) world.work(site);
-    world.run();
-    expect(['north.1', 'south.1'].map((id) => world.outcomeAt('south', id))).toEqual(['settled', 'no-funds']);
+    const sent = [NORTH, SOUTH].map((at) => [at, world.submit(at, world.transfer(at, 200)).id] as const);
+    world.run(5_000);
+    expect(sent.map(([at, id]) => world.outcomeAt(at, id))).toEqual(['settled', 'no-funds']);
   });
 
   it('leave the shares where they are after a hopeless payment', () => {
     const world = new World();
-    expect(world.pay('north.1', 201)).toBe('no-funds');
-    expect(world.site('north').replica.books.shareOf('south', 'ana')).toBe(100);
-  });
-
-  it('decide an id at the site that it names, wherever it is sent', () => {
-    const world = new World();
-    expect(world.pay('north.1', 60, 'south')).toBe('settled');
-    expect(world.site('south').replica.books.shareOf('north', 'ana')).toBe(40);
+    expect(world.pay(NORTH, 201, 4_000)).toBe('no-funds');
+    expect(world.process(SOUTH).book?.shares.get('ana')).toBe(100);
   });
 });
 
-describe('a site that is cut off', () => {
-  it('pays from its share, and rejects more only once the other site is unreachable', () => {
-    const world = new World();
-    world.isCut = true;
-    expect(world.pay('north.1', 60)).toBe('settled');
-    expect(world.pay('north.2', 60)).toBeUndefined();
-    world.run(SILENT_READS_MAX);
-    expect(world.outcomeAt('north', 'north.2')).toBe('funds-unreachable');
-    expect(world.pay('north.3', 141)).toBe('no-funds');
-    expect(world.pay('south.1', 100)).toBe('settled');
-  });
-
-  it('keeps an id of the other site pending until the heal', () => {
-    const world = new World();
-    world.isCut = true;
-    world.run(2 * SILENT_READS_MAX);
-    expect(world.pay('south.1', 10, 'north')).toBeUndefined();
-    world.isCut = false;
-    world.run();
-    expect(world.outcomeAt('north', 'south.1')).toBe('settled');
-  });
-});
-
-describe('rival entries', () => {
-  const rival = (world: World, amount: number): Entry =>
-    world.entryOf({
-      site: 'north',
-      sequence: 1,
-      previous: 'genesis',
-      operations: [{ type: 'transfer', outcome: 'settled', ...transfer('north.1', amount) }],
-    });
-
-  it('stop their site until a successor names one, which then counts everywhere', () => {
-    const world = new World();
-    const [loser, winner] = [rival(world, 1), rival(world, 2)];
-    world.chain('north').push([loser, winner]);
-    expect(world.pay('north.2', 5)).toBeUndefined();
-    expect([world.site('north').isForked, world.outcomeAt('south', 'north.1')]).toEqual([true, undefined]);
-    world
-      .chain('north')
-      .push([world.entryOf({ site: 'north', sequence: 2, previous: winner.hash, operations: [] })]);
-    world.run();
-    expect(world.site('south').replica.books.shareOf('north', 'ana')).toBe(93);
-  });
-
-  it('freeze their site for the others if both have a successor', () => {
-    const world = new World();
-    const rivals = [rival(world, 1), rival(world, 2)];
-    const successors = rivals.map(({ hash }) =>
-      world.entryOf({ site: 'north', sequence: 2, previous: hash, operations: [] }),
-    );
-    world.chain('north').push(rivals, successors);
-    expect(world.pay('south.1', 150)).toBe('funds-unreachable');
-    expect(world.site('south').replica.violations.get('north')).toMatchObject({ kind: 'fork', sequence: 1 });
-  });
-});
-
-it.each([
-  [
-    'credits what nobody has granted',
-    [{ type: 'credit', peer: 'north', number: 1, account: 'ana', amount: 9 }],
-    true,
-  ],
-  ['continues from an entry that nobody has seen', [], false],
-] as const)('does not wait for a site that %s', (_what, operations, isLinked) => {
+it('pays from its share in a cut, and rejects more only once the other site is unreachable', () => {
   const world = new World();
-  const first = world.entryOf({
-    site: 'south',
-    sequence: 1,
-    previous: 'genesis',
-    operations: [...operations],
-  });
-  const previous = isLinked ? first.hash : 'another';
-  world
-    .chain('south')
-    .push([first], [world.entryOf({ site: 'south', sequence: 2, previous, operations: [] })]);
-  world.processes.pop();
-  world.run(SILENT_READS_MAX);
-  expect(world.pay('north.1', 150)).toBe('funds-unreachable');
+  world.isCut = true;
+  expect(world.pay(NORTH, 60)).toBe('settled');
+  const { id } = world.submit(NORTH, world.transfer(NORTH, 60));
+  world.run(2_000);
+  expect(world.outcomeAt(NORTH, id)).toBeUndefined();
+  world.run(2_000);
+  expect(world.outcomeAt(NORTH, id)).toBe('funds-unreachable');
+  expect([world.pay(NORTH, 141, 200), world.pay(SOUTH, 100, 200)]).toEqual(['funds-unreachable', 'settled']);
 });
 
-it('keeps all money and decides every id once, in any order of payments, cuts, clones and restarts', () => {
-  const sites = ['north', 'south', 'west'];
-  const site = fc.constantFrom(...sites);
-  const step = fc.oneof(
-    {
-      weight: 4,
-      arbitrary: fc.record({
-        at: site,
-        home: site,
-        n: fc.nat(6),
-        amount: fc.integer({ min: 1, max: 350 }),
-        isBack: fc.boolean(),
-      }),
-    },
-    { weight: 8, arbitrary: fc.record({ process: fc.nat(5), reads: fc.boolean() }) },
-    fc.record({ isCut: fc.boolean() }),
-    fc.record({ clone: site }),
+it.each(['n1', 'n2', 'n3', 'n4', 'n5'])('pays at once at every process while %s is down', (witness) => {
+  const world = new World();
+  world.down.add(witness);
+  expect([NORTH, NORTH_2, SOUTH, SOUTH_2].map((at) => world.pay(at, 1, 300))).toEqual(
+    Array(4).fill('settled'),
   );
-  fc.assert(
-    fc.property(fc.array(step, { size: 'large' }), (steps) => {
-      const world = new World(sites);
-      const sent: Transfer[] = [];
-      for (const one of steps) {
-        if ('at' in one) {
-          sent.push({
-            ...transfer(`${one.home}.${one.n}`, one.amount),
-            ...(one.isBack && { from: 'bia', to: 'ana' }),
-          });
-          world.submit(one.at, sent.at(-1) as Transfer);
-        } else if ('process' in one) world.turn(one.process, one.reads);
-        else if ('isCut' in one) world.isCut = one.isCut;
-        else if (world.processes.length < 6) world.start(one.clone);
-        for (const {
-          replica: { books, violations },
-        } of world.processes) {
-          const parts = books.accounts.flatMap((name) =>
-            sites.flatMap((at) => [books.shareOf(at, name), books.inTransitTo(at, name)]),
-          );
-          assert.equal([sum(parts), Math.min(0, ...parts), violations.size].join(), '600,0,0');
-        }
-      }
-      world.isCut = false;
-      world.run(40);
-      for (const { id } of sent) {
-        const [first, ...others] = world.processes.map(({ replica }) => replica.books.decisionOf(id));
-        expect(first).toBeDefined();
-        for (const other of others) expect(other).toEqual(first);
-      }
-    }),
-    { numRuns: volume(20, 300) },
-  );
-}, 180_000);
+});
 
-function transfer(id: string, amount: number): Transfer {
-  return { id, from: 'ana', to: 'bia', amount };
-}
+it('lets a payment expire that came while it had no quorum', () => {
+  const world = new World();
+  world.down.add('n1').add('n2');
+  const { id } = world.submit(NORTH, world.transfer(NORTH, 1, 2));
+  world.run(5_000);
+  expect(world.process(NORTH).statusAt(world.now).status).toBe('paused');
+  world.down.clear();
+  world.run(1_000);
+  expect(world.outcomeAt(NORTH, id)).toBe('expired');
+});
 
-/** Sites on a lattice in memory. Each has a share of 100 in both accounts. */
-class World {
-  readonly processes: Site[] = [];
-  /** no site sees what the others write */
-  isCut = false;
-  readonly #sites: readonly string[];
-  readonly #chains = new Map<string, Entry[][]>();
-  readonly #appends = new Map<Site, EntryBody>();
-  #counter = 0;
+it('finishes an entry whose process died before publishing it', () => {
+  const world = new World();
+  const { id } = world.submit(NORTH, world.transfer(NORTH, 1));
+  for (let ms = 0; ms < 1_000 && world.outcomeAt(NORTH, id) === undefined; ms += 0.01) world.run(0.01);
+  world.processes[NORTH] = world.process(SOUTH);
+  world.run(100);
+  expect(world.published.get('north')).toBeUndefined();
+  world.run(5_000);
+  expect(world.outcomeAt(NORTH_2, id)).toBe('settled');
+});
 
-  constructor(sites = ['north', 'south']) {
-    this.#sites = sites;
-    for (const name of sites) this.#chains.set(name, []);
-    for (const name of sites) this.start(name);
-  }
+it('does not start on a chain that lacks an entry, even if all later ones are gone too', () => {
+  const world = new World();
+  for (const amount of [50, 1, 1]) world.pay(NORTH, amount);
+  world.published.delete('north');
+  world.processes[NORTH_2] = world.process(SOUTH);
+  world.restart(NORTH);
+  world.run(5_000);
+  expect(world.process(NORTH).hasStarted).toBe(false);
+  expect(world.process(NORTH).statusAt(world.now)).toEqual({
+    status: 'incomplete',
+    reason: expect.stringContaining('Entry 1 of north'),
+  });
+});
 
-  start(name: string): void {
-    const sites = this.#sites.map((one) => ({ name: one, public_key: '' }));
-    const accounts = ['ana', 'bia'].map((one) => ({ name: one, shares: sites.map(() => 100) }));
-    this.processes.push(new Site(name, new Books({ sites, accounts }, 'genesis')));
-  }
+it('forgets an id only after its deadline, and never decides it again', () => {
+  const world = new World({ checkpointEvery: 1 });
+  const first = world.submit(NORTH, world.transfer(NORTH, 1, 5));
+  const payOften = (): unknown => Array.from({ length: 10 }, () => world.pay(NORTH, 1, 200));
+  payOften();
+  world.restart(NORTH);
+  world.run(1_000);
+  expect(world.outcomeAt(NORTH, first.id)).toBe('settled');
+  world.run(60_000);
+  payOften();
+  world.restart(NORTH);
+  world.run(1_000);
+  world.submit(NORTH, first);
+  world.run(1_000);
+  const { book } = world.process(NORTH);
+  expect([book?.placeOf(first.id), book?.isUsed(first.id), book?.shares.get('ana')]).toEqual([
+    undefined,
+    true,
+    79,
+  ]);
+  expect(book?.entries).toHaveLength(10);
+});
 
-  site(name: string): Site {
-    return this.processes.find((one) => one.name === name) as Site;
-  }
-
-  chain(site: string): Entry[][] {
-    return this.#chains.get(site) ?? [];
-  }
-
-  entryOf(body: EntryBody): Entry {
-    return { ...body, hash: `hash ${(this.#counter += 1)}` };
-  }
-
-  pay(id: string, amount: number, at = id.split('.')[0] ?? ''): string | undefined {
-    this.submit(at, transfer(id, amount));
-    this.run();
-    return this.outcomeAt(at, id);
-  }
-
-  submit(at: string, submitted: Transfer): void {
-    this.#step(this.site(at), { type: 'submit', transfer: submitted });
-  }
-
-  outcomeAt(site: string, id: string): string | undefined {
-    return this.site(site).replica.books.decisionOf(id)?.outcome;
-  }
-
-  run(rounds = 12): void {
-    for (let round = 0; round < rounds; round += 1)
-      for (const i of this.processes.keys()) for (const reads of [false, true]) this.turn(i, reads);
-  }
-
-  /** Finishes a site's appends, while it reads nothing. */
-  work(name: string): void {
-    for (let round = 0; round < 4; round += 1) this.turn(this.processes.indexOf(this.site(name)), false);
-  }
-
-  turn(index: number, reads: boolean): void {
-    const process = this.processes[index % this.processes.length] as Site;
-    for (const site of reads ? this.#sites : []) {
-      const isHidden = this.isCut && site !== process.name;
-      const slots = isHidden ? [] : this.chain(site).slice(process.replica.books.headOf(site).sequence);
-      this.#step(process, {
-        type: 'read',
-        site,
-        slots,
-        heartbeat: isHidden ? '' : String((this.#counter += 1)),
-      });
+describe("the operator's orders", () => {
+  it('open an account and issue money, which another site then spends', () => {
+    const world = new World();
+    for (const action of [
+      { type: 'open-accounts', names: ['caio'] },
+      { type: 'issue', account: 'caio', amount: 7 },
+    ]) {
+      world.order(NORTH, action);
+      world.run(500);
     }
-    const body = this.#appends.get(process);
-    if (reads || body === undefined) return;
-    this.#appends.delete(process);
-    const [final = null, ...rivals] = (this.chain(body.site)[body.sequence - 1] ??= [this.entryOf(body)]);
-    this.#step(process, {
-      type: 'appended',
-      sequence: body.sequence,
-      final: rivals.length > 0 ? null : final,
-    });
-  }
+    const { id } = world.submit(SOUTH, { ...world.transfer(SOUTH, 7), from: 'caio' });
+    world.run(2_000);
+    expect(world.outcomeAt(SOUTH, id)).toBe('settled');
+  });
 
-  #step(process: Site, input: Input): void {
-    for (const effect of process.step(input))
-      if (effect.type === 'append') this.#appends.set(process, effect.body);
+  it('are carried out once', () => {
+    const world = new World();
+    for (const at of [NORTH, NORTH_2, NORTH]) {
+      world.order(at, { type: 'issue', account: 'ana', amount: 7, number: 1 });
+      world.run(at * 500);
+    }
+    expect(world.process(NORTH).book?.shares.get('ana')).toBe(107);
+  });
+
+  it('add a site, which pays with money from the others', () => {
+    const world = new World();
+    world.order(NORTH, {
+      type: 'add-site',
+      name: 'west',
+      public_key: keyOf('west'),
+      witnesses: ['n1', 'n3', 'n6'],
+    });
+    const west = world.processes.push(world.start('west')) - 1;
+    world.run(1_000);
+    expect(world.pay(west, 200, 4_000)).toBe('settled');
+  });
+
+  it('replace a witness and a key', () => {
+    const world = new World();
+    world.down.add('n1');
+    world.order(NORTH, { type: 'configure', public_key: keyOf('new'), witnesses: ['n6', 'n2', 'n5'] });
+    world.run(500);
+    world.down.add('n2');
+    expect(world.pay(NORTH_2, 1)).toBe('settled');
+    expect(world.process(SOUTH).books.get('north')?.state).toMatchObject({
+      key: keyOf('new'),
+      head: { sequence: 2 },
+    });
+  });
+
+  it('recover a site that has lost its witnesses, with its shares', () => {
+    const world = new World();
+    world.pay(NORTH, 30);
+    world.down.add('n1').add('n2');
+    for (const at of [NORTH, NORTH_2]) world.restart(at);
+    world.run(1_000);
+    const after = world.process(NORTH).book?.state.head.hash;
+    world.order(NORTH, { type: 'recover', after, public_key: keyOf('new'), witnesses: ['n3', 'n4', 'n5'] });
+    world.run(1_000);
+    expect([world.pay(NORTH_2, 170, 4_000), world.pay(NORTH, 1, 4_000)]).toEqual(['settled', 'no-funds']);
+  });
+});
+
+const FIRST_SEED = integerFromEnv('SEED', 1);
+const SEEDS = Array.from({ length: volume(12, 400) }, (_, i) => FIRST_SEED + i);
+
+it('keeps all money and gives each id one outcome, under any rivals, losses, kills, cuts and new witnesses', () => {
+  const outcomes = new Set<string>();
+  for (const seed of SEEDS) {
+    // Three of four also survive one rolled-back disk.
+    const hasFour = seed % 2 === 0;
+    const four = { north: ['n1', 'n2', 'n6', 'n5'], south: ['n3', 'n4', 'n7', 'n5'] };
+    const world = new World({ seed, checkpointEvery: 100, ...(hasFour && { witnesses: four }) });
+    const sent = disturb(world, hasFour);
+    [world.loss, world.isCut] = [0, false];
+    world.down.clear();
+    world.run(5_000);
+    for (const [at, transfer] of sent) world.submit(at, transfer);
+    world.run(30_000);
+
+    const decided = [...world.chains.values()]
+      .flat()
+      .flatMap(({ operations, time }) =>
+        operations.flatMap((one) => (one.type === 'transfer' ? { ...one, time } : [])),
+      );
+    const settled = decided.filter(({ outcome }) => outcome === 'settled');
+    const ana = 200 + sum(settled.map(({ from, amount }) => (from === 'ana' ? -amount : amount)));
+    expect({
+      seed,
+      ids: new Set(decided.map(({ id }) => id)).size,
+      late: settled.filter(({ id, time }) => time > deadlineOf(id)),
+      open: sent.filter(([at, { id }]) => world.process(at).book?.isUsed(id) !== true),
+      balances: [replayed(world), ...world.processes.map(({ books }) => [...books.values()])].map((books) =>
+        accountsOf(books).map(({ balance, shares }) =>
+          Math.min(...Object.values(shares)) < 0 ? NaN : balance,
+        ),
+      ),
+    }).toEqual({ seed, ids: decided.length, late: [], open: [], balances: Array(5).fill([ana, 400 - ana]) });
+    for (const { outcome } of decided) outcomes.add(outcome);
+    if (world.processes.some(({ book }) => (book?.state.forgottenUntil ?? 0) > 0)) outcomes.add('archived');
   }
+  expect([...outcomes].sort()).toEqual(['archived', 'expired', 'funds-unreachable', 'no-funds', 'settled']);
+}, 300_000);
+
+/** @returns all that was sent, with its process */
+function disturb(world: World, mayRollBack: boolean): readonly (readonly [number, Transfer])[] {
+  const { random } = world;
+  const sent: [number, Transfer][] = [];
+  const backup = new Map(world.registers);
+  let rollbacks = Number(mayRollBack);
+  const pay = (at: number): void => {
+    const transfer = world.transfer(at, 1 + Math.floor(random() ** 3 * 250), Math.floor(random() * 8));
+    sent.push([at, world.submit(at, random() < 0.5 ? transfer : { ...transfer, from: 'bia', to: 'ana' })]);
+  };
+  const actions: readonly ((at: number) => unknown)[] = [
+    ...Array<typeof pay>(20).fill(pay),
+    ...Array(4).fill(() =>
+      sent.slice(-8).map(([at, transfer]) => random() < 0.3 && world.submit(at ^ 1, transfer)),
+    ),
+    (at) => world.restart(at),
+    () => (world.isCut = random() < 0.4),
+    () => (world.loss = oneOf([0, 0.05, 0.3], random)),
+    () => (random() < 0.5 ? world.down.clear() : world.down.add(`n${1 + Math.floor(random() * 7)}`)),
+    (at) => {
+      const { key = '', witnesses = [] } = world.process(at).book?.state ?? {};
+      const next = [`x${Math.floor(random() * 1e9)}`, ...witnesses.slice(0, -1)];
+      if (random() < 0.3) world.order(at, { type: 'configure', public_key: key, witnesses: next });
+    },
+    () => {
+      const names = [...world.registers.keys()].filter((name) => name.endsWith('n5'));
+      for (const name of random() < 0.3 && rollbacks-- > 0 ? names : []) {
+        const old = backup.get(name);
+        if (old === undefined) world.registers.delete(name);
+        else world.registers.set(name, old);
+      }
+    },
+  ];
+  for (let step = 0; step < 400; step += 1) {
+    oneOf(actions, random)(Math.floor(random() * 4));
+    world.run(random() ** 2 * 200);
+  }
+  return sent;
 }

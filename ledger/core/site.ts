@@ -1,145 +1,377 @@
 /**
- * One site of the ledger, as a pure state machine: `step` takes an input and returns effects. It needs no clock. The
- * caller performs each `append`, and reports its end with `appended`; there is one at a time.
+ * One process of a site, as a pure state machine: `step` takes an input and returns effects. It follows the chains of
+ * all sites, and appends to its own. Any number of such processes may run at once.
  */
-import type { Books, Decision } from './books.ts';
+import assert from 'node:assert/strict';
+import { beginnings, Book, type Kept, type Snapshot } from './book.ts';
+import { Draft } from './draft.ts';
 import { propose, type Waiting } from './proposal.ts';
-import { Replica, type Applied } from './replica.ts';
-import { homeOf } from './schema.ts';
-import type { Entry, EntryBody, Operation, Transfer } from './schema.ts';
+import { Proposer, type Call, type Reading } from './proposer.ts';
+import { isRecovery } from './schema.ts';
+import type { Entry, EntryBody, Genesis, SignedOrder, Transfer } from './schema.ts';
+import { channelOf, quorumOf, type State } from './state.ts';
+
+export interface SiteModules {
+  readonly genesis: Genesis;
+  readonly genesisHash: string;
+  /** Whether this process has the private key. */
+  readonly hasKey: (publicKey: string) => boolean;
+  readonly seal: (body: EntryBody) => Entry;
+  /** 0 ≤ x < 1 */
+  readonly random: () => number;
+}
 
 export type Input =
-  /** a transfer in which `Books.problemOfTransfer` finds nothing */
-  | { readonly type: 'submit'; readonly transfer: Transfer }
-  /** `slots`: the rival entries of each. `heartbeat` changes while that site works; undefined: it was not read */
-  | {
-      readonly type: 'read';
-      readonly site: string;
-      readonly slots: readonly (readonly Entry[])[];
-      readonly heartbeat?: string;
-    }
-  /** `final`: ours, or that of another process of this site; null: the witnesses hold rival entries */
-  | { readonly type: 'appended'; readonly sequence: number; readonly final: Entry | null };
+  /** ids of this site, between accounts that exist */
+  | { readonly type: 'submit'; readonly transfers: readonly Transfer[] }
+  /** with the operator's signature; it replaces one that waits */
+  | { readonly type: 'order'; readonly order: SignedOrder }
+  /** published entries of a chain, in their order. Some may be missing, or no entries of that site */
+  | { readonly type: 'read'; readonly site: string; readonly entries: readonly Entry[] }
+  | { readonly type: 'checkpoint'; readonly book: Book }
+  /** this entry of our chain is missing, and no checkpoint replaces it */
+  | { readonly type: 'gap'; readonly sequence: number }
+  /** ends a `call`; null: it has failed */
+  | { readonly type: 'answered'; readonly acceptor: string; readonly reading: Reading | null }
+  /** ends a `publish` */
+  | { readonly type: 'published'; readonly sequence: number }
+  /** another final entry has the sequence of one of ours */
+  | { readonly type: 'forked'; readonly sequence: number }
+  /** every `TICK_MS` */
+  | { readonly type: 'tick' };
 
 export type Effect =
-  | { readonly type: 'append'; readonly body: EntryBody }
-  | { readonly type: 'decided'; readonly decision: Decision };
+  | Call
+  /** Stores a final entry in the lattice, on this many nodes. */
+  | { readonly type: 'publish'; readonly entry: Kept; readonly copies: number }
+  /** Reads the entries after the head of this chain. */
+  | { readonly type: 'read'; readonly site: string }
+  /** Our chain has advanced. `entry`: null at a checkpoint that was read */
+  | { readonly type: 'advanced'; readonly entry: Entry | null }
+  | {
+      readonly type: 'checkpoint';
+      readonly snapshot: Snapshot;
+      readonly segments: readonly (readonly Kept[])[];
+    };
 
 /**
- * A peer is unreachable after this many reads without a new heartbeat, or with a chain that cannot be followed. Reads
- * are counted instead of time, so a site that was frozen, or could not read, does not blame its peers.
+ *     starting     it reads the chains, and asks its witnesses where its own ends
+ *     paused       too few witnesses answer, or its last entry does not reach enough nodes
+ *     incomplete   its chain has an entry that it cannot read or apply
+ *     no-key       it lacks the private key that the chain names
+ *     forked       the chain has gone on without it; it never decides again
  */
-export const SILENT_READS_MAX = 30;
-/** Beyond these, a transfer is not kept. It stays pending, and its payer repeats it. Guesses. */
-const WAITING_MAX = 5_000;
-const FORWARDED_MAX = 1_000;
+export type Status =
+  | { readonly status: 'serving' }
+  | { readonly status: 'starting' | 'paused' | 'incomplete' | 'no-key' | 'forked'; readonly reason: string };
+
+export const TICK_MS = 150;
+/** A chain is read at every tick while this process waits for it. Polls are most of what an idle ledger costs. */
+const READ_EVERY_MS = { peer: 450, own: 900 };
+/**
+ * A peer is unreachable after this many reads of its chain without an answer to a request. Reads are counted instead of
+ * time, so a process that was frozen, or could not read, does not blame its peers.
+ */
+const SILENT_READS_MAX = 20;
+/** Transfers without an outcome: a few seconds of full load. */
+export const WAITING_MAX = 20_000;
+/** A process that has not written the last entry leaves grants and credits to its rival for this long. */
+const DEFER_MS = 1_000;
+/** Then it gives up its ballot. So a site that lost its quorum while idle proposes nothing, and its payments expire. */
+const IDLE_MS = 700;
+/** An idle process reads the registers, for its status and for an entry that a dead process has not published. */
+const INSPECT_EVERY_MS = 3_000;
+/** An entry usually takes 20 to 100 ms. */
+const STUCK_MS = 2_000;
 
 export class Site {
   readonly name: string;
-  readonly replica: Replica;
+  /** by site; it lacks its own until it has read the order that adds it */
+  readonly books = new Map<string, Book>();
+  /** by site: why its chain cannot be followed */
+  readonly troubles = new Map<string, string>();
+  readonly proposer: Proposer;
+  /** It has had its whole chain once, so its balances lack no payment from before its start. */
+  hasStarted = false;
+  readonly #modules: SiteModules;
   readonly #waiting = new Map<string, Waiting>();
-  /** undecided ids that are on their way to another site */
-  readonly #forwarded = new Set<string>();
-  readonly #heartbeats = new Map<
-    string,
-    { readonly last: string | undefined; readonly silentReads: number }
-  >();
-  #isAppending = false;
-  /** The operations of our last entry. Other sites apply them only when it has a successor. */
-  #unconfirmed: readonly Operation[] = [];
-  #contestedSequence = 0;
+  /** by peer: the reads since it last answered, while a request was open */
+  readonly #silentReads = new Map<string, number>();
+  readonly #readAt = new Map<string, number>();
+  #order: SignedOrder | null = null;
+  #effects: Effect[] = [];
+  /** the highest sequence that we have seen published under our key */
+  #seen = 0;
+  #gap = 0;
+  #published = 0;
+  #isPublishing = false;
+  #isLastWriter = false;
+  #forkedAt: number | null = null;
+  /** since when there is work that no entry has done */
+  #dueSince = Infinity;
+  #workedAt = 0;
+  /** when a read of our chain last ended */
+  #informedAt = -Infinity;
+  #inspectedAt = 0;
 
-  constructor(name: string, books: Books) {
-    this.name = name;
-    this.replica = new Replica(books);
+  constructor(modules: SiteModules, name: string) {
+    [this.#modules, this.name] = [modules, name];
+    this.proposer = new Proposer(modules.random);
+    this.#addBooks();
   }
 
-  /** Its next slot holds rival entries, and nobody knows whether one was final. A successor of one ends this. */
-  get isForked(): boolean {
-    return this.#contestedSequence > this.replica.books.headOf(this.name).sequence;
+  get book(): Book | undefined {
+    return this.books.get(this.name);
+  }
+
+  get waiting(): number {
+    return this.#waiting.size;
   }
 
   isReachable(site: string): boolean {
-    return (
-      !this.replica.violations.has(site) && (this.#heartbeats.get(site)?.silentReads ?? 0) < SILENT_READS_MAX
-    );
+    return (this.#silentReads.get(site) ?? 0) < SILENT_READS_MAX;
   }
 
-  step(input: Input): readonly Effect[] {
-    this.#take(input);
-    const applied = input.type === 'submit' ? [] : this.replica.advance();
-    for (const one of applied) this.#note(one);
-    const decided = applied.flatMap(({ decisions }) => decisions);
-    return [
-      ...decided.map((decision): Effect => ({ type: 'decided', decision })),
-      ...this.#append(input.type === 'read'),
-    ];
+  statusAt(now: number): Status {
+    const state = this.book?.state;
+    if (state === undefined) return { status: 'starting', reason: `No order has added a site ${this.name}.` };
+    if (this.#forkedAt !== null)
+      return {
+        status: 'forked',
+        reason: `The lattice has another entry ${this.#forkedAt}. Stop this process.`,
+      };
+    const isStuck = now - this.#dueSince > STUCK_MS;
+    const missing = `Entry ${Math.max(this.#gap, state.head.sequence + 1)} of ${this.name} is missing or damaged.`;
+    if (isStuck && this.#isBehind(state))
+      return { status: 'incomplete', reason: this.troubles.get(this.name) ?? missing };
+    if (this.proposer.reachable < quorumOf(state.witnesses.length))
+      return {
+        status: 'paused',
+        reason: `Only ${this.proposer.reachable} of ${state.witnesses.length} witnesses answer.`,
+      };
+    if (!this.hasStarted) return { status: 'starting', reason: 'The site is reading its chain.' };
+    if (!this.#modules.hasKey(state.key))
+      return { status: 'no-key', reason: `No key file has ${state.key}.` };
+    return isStuck
+      ? { status: 'paused', reason: 'The next entry has not become final.' }
+      : { status: 'serving' };
   }
 
-  #take(input: Input): void {
+  /** @param now a monotonic clock, for all waits. @param wallMs since the epoch, for the times of entries */
+  step(input: Input, now: number, wallMs: number): readonly Effect[] {
+    this.#take(input, now);
+    const { book } = this;
+    if (book !== undefined && this.#forkedAt === null) {
+      this.#work(book, now, wallMs);
+      if (input.type === 'answered' && this.#isBehind(book.state))
+        this.#effects.push({ type: 'read', site: this.name });
+      this.#effects.push(...this.proposer.calls(now));
+    }
+    return this.#effects.splice(0);
+  }
+
+  #take(input: Input, now: number): void {
     switch (input.type) {
       case 'submit':
-        if (this.#waiting.size < WAITING_MAX) this.#wait(input.transfer);
+        return this.#wait(input.transfers);
+      case 'order':
+        this.#order = input.order;
         return;
-      case 'read': {
-        const { site, slots, heartbeat } = input;
-        const isStuck = this.replica.isStuck(site);
-        for (const rivals of slots) this.replica.offer(rivals);
-        if (site === this.name) return;
-        const before = this.#heartbeats.get(site);
-        const isSilent = isStuck || (heartbeat !== undefined && heartbeat === before?.last);
-        this.#heartbeats.set(site, {
-          last: heartbeat,
-          silentReads: isSilent ? (before?.silentReads ?? 0) + 1 : 0,
-        });
+      case 'read':
+        if (input.site === this.name) this.#informedAt = now;
+        return this.#follow(input.site, input.entries);
+      case 'checkpoint':
+        return this.#jump(input.book);
+      case 'gap':
+        this.#gap = input.sequence;
         return;
-      }
-      case 'appended':
-        this.#isAppending = false;
-        if (input.final === null) this.#contestedSequence = input.sequence;
-        else this.replica.confirm(input.final);
+      case 'answered':
+        return this.proposer.answered(input.acceptor, input.reading, now);
+      case 'published':
+        [this.#published, this.#isPublishing] = [input.sequence, false];
+        return;
+      case 'forked':
+        this.#forkedAt = input.sequence;
+        return;
+      case 'tick':
+        return this.#tick(now);
     }
   }
 
-  /** The first content of an id waits. Whoever sends another one learns that from the decision. */
-  #wait({ id, from, to, amount }: Transfer): void {
-    const { books } = this.replica;
-    if (this.#waiting.has(id) || this.#forwarded.has(id) || books.decisionOf(id) !== undefined) return;
-    if (homeOf(id) !== this.name && this.#forwarded.size >= FORWARDED_MAX) return;
+  #tick(now: number): void {
+    const { book, name, proposer } = this;
+    for (const site of this.books.keys()) {
+      const isOwn = site === name;
+      const isAwaited = isOwn
+        ? this.#dueSince <= now && !proposer.hasBallot
+        : this.#isAsked(site) && this.isReachable(site);
+      const isDue = now - (this.#readAt.get(site) ?? -Infinity) >= READ_EVERY_MS[isOwn ? 'own' : 'peer'];
+      if (!isDue && !isAwaited && !(isOwn && book !== undefined && this.#isBehind(book.state))) continue;
+      this.#readAt.set(site, now);
+      this.#effects.push({ type: 'read', site });
+    }
+    if (proposer.hasBallot || now - this.#inspectedAt < INSPECT_EVERY_MS) return;
+    this.#inspectedAt = now;
+    proposer.forget();
+  }
+
+  #isAsked(peer: string): boolean {
+    return this.book !== undefined && channelOf(this.book.state, peer).requests.length > 0;
+  }
+
+  /** The first content of an id waits. Whoever sends another one learns that from the outcome. */
+  #wait(transfers: readonly Transfer[]): void {
+    const { book } = this;
+    assert(book !== undefined, 'a site takes transfers only after its start');
     const requestsBefore = new Map(
-      books.sites.map((peer) => [peer, books.channel(this.name, peer).counts.request]),
+      book.state.channels.map((one) => [one.peer, one.credited + one.requests.length]),
     );
-    this.#waiting.set(id, { transfer: { id, from, to, amount }, requestsBefore });
+    for (const transfer of transfers)
+      if (!this.#waiting.has(transfer.id) && !book.isUsed(transfer.id))
+        this.#waiting.set(transfer.id, { transfer, requestsBefore });
   }
 
-  #note({ entry: { site, operations } }: Applied): void {
-    if (site === this.name) this.#unconfirmed = operations;
-    for (const operation of operations) {
-      if ('peer' in operation) continue;
-      const { type, id } = operation;
-      if (type === 'forward' && homeOf(id) === this.name) {
-        this.#wait(operation);
-        continue;
+  #follow(site: string, entries: readonly Entry[]): void {
+    const book = this.books.get(site);
+    if (book === undefined) return;
+    for (const [sequence, all] of Map.groupBy(entries, (entry) => entry.sequence)) {
+      const { head, key } = book.state;
+      // A recovery outranks what the lost site may have written after all.
+      const recovery = all.filter((entry) => isRecovery(entry) && entry.previous === head.hash);
+      const rivals = recovery.length > 0 ? recovery : all.filter((entry) => this.#mayBeOf(book.state, entry));
+      const [entry] = rivals;
+      if (sequence <= head.sequence || entry === undefined) continue;
+      if (book === this.book && entry.key === key) this.#seen = Math.max(this.#seen, sequence);
+      if (sequence > head.sequence + 1) break;
+      const problem = rivals.some(({ hash }) => hash !== entry.hash)
+        ? 'it has a rival'
+        : this.#apply(book, entry);
+      if (problem !== null) this.troubles.set(site, `Entry ${sequence} of ${site} is wrong: ${problem}.`);
+    }
+    this.#silentReads.set(site, this.#isAsked(site) ? (this.#silentReads.get(site) ?? 0) + 1 : 0);
+  }
+
+  /** Anybody can sign an entry with a key of their own. Only an order brings a new key into a chain. */
+  #mayBeOf({ key, head }: State, entry: Entry): boolean {
+    return entry.key === key || (entry.previous === head.hash && entry.operations[0]?.type === 'order');
+  }
+
+  #apply(book: Book, entry: Entry): string | null {
+    const problem = book.apply(entry);
+    if (problem !== null) return problem;
+    if (book === this.book)
+      for (const one of entry.operations) {
+        if (one.type === 'transfer') this.#waiting.delete(one.id);
+        if (one.type === 'credit') this.#silentReads.delete(one.peer);
       }
-      this.#waiting.delete(id);
-      if (type === 'transfer') this.#forwarded.delete(id);
-      else if (this.replica.books.decisionOf(id) === undefined) this.#forwarded.add(id);
+    else if (entry.operations.some((one) => one.type === 'grant' && one.peer === this.name))
+      this.#silentReads.delete(entry.site);
+    if (book === this.book && isRecovery(entry)) this.#seen = 0;
+    this.#advanced(book, entry);
+    return null;
+  }
+
+  #jump(book: Book): void {
+    const { site, epoch, head } = book.state;
+    const known = this.books.get(site)?.state;
+    if (known === undefined || (epoch - known.epoch || head.sequence - known.head.sequence) <= 0) return;
+    this.books.set(site, book);
+    if (book === this.book) this.#seen = 0;
+    this.#advanced(book, null);
+  }
+
+  #advanced(book: Book, entry: Entry | null): void {
+    this.troubles.delete(book.state.site);
+    if (book.state.added.some(({ order }) => !this.books.has(order.name))) this.#addBooks(book.state);
+    if (book !== this.book) return;
+    [this.#isLastWriter, this.#dueSince] = [this.proposer.isChosen, Infinity];
+    this.proposer.advanced(book.state.head.hash);
+    this.#effects.push({ type: 'advanced', entry });
+    if (!book.isAtCheckpoint) return;
+    for (const id of this.#waiting.keys()) if (book.isUsed(id)) this.#waiting.delete(id);
+    this.#effects.push({ type: 'checkpoint', snapshot: book.snapshot, segments: book.closedSegments });
+  }
+
+  #addBooks(first?: State): void {
+    const { genesis, genesisHash } = this.#modules;
+    for (const snapshot of beginnings(genesis, genesisHash, first)) {
+      const { site } = snapshot.state;
+      if (!this.books.has(site)) this.books.set(site, new Book(genesis, snapshot, site === this.name));
     }
   }
 
-  /** @param isRead transfers get an empty successor only then, so that it does not delay the next payers */
-  #append(isRead: boolean): readonly Effect[] {
-    const { name: site, replica } = this;
-    const { books } = replica;
-    if (this.#isAppending || this.isForked || replica.violations.has(site) || replica.waiting.has(site))
-      return [];
-    const reachable = books.sites.filter((peer) => peer !== site && this.isReachable(peer));
-    const operations = [...propose({ books, site, reachable, waiting: this.#waiting.values() })];
-    const owesSuccessor = this.#unconfirmed.some(({ type }) => isRead || type !== 'transfer');
-    // If the next slot is taken already, the append finds out whether its entry is final.
-    if (operations.length === 0 && !owesSuccessor && !replica.hasMore(site)) return [];
-    this.#isAppending = true;
-    const { sequence, hash } = books.headOf(site);
-    return [{ type: 'append', body: { site, sequence: sequence + 1, previous: hash, operations } }];
+  #work(book: Book, now: number, wallMs: number): void {
+    const { proposer } = this;
+    if (proposer.proposal !== null && proposer.isChosen) {
+      assert.equal(this.#apply(book, proposer.proposal), null, 'a chosen entry keeps the rules');
+      this.#publish(book);
+    }
+    const ordered = this.#ordered(book, wallMs);
+    const isRecovering = ordered !== null && ordered.state.epoch > book.state.epoch;
+    const { epoch, witnesses } = isRecovering ? ordered.state : book.state;
+    proposer.use(witnesses.map((witness) => `${epoch}/${witness}`));
+    if (proposer.proposal !== null) return;
+
+    const isBehind = !isRecovering && this.#isBehind(book.state);
+    const { newest } = proposer;
+    const unfinished = newest?.sequence === book.state.head.sequence + 1 ? newest : null;
+    this.hasStarted ||= proposer.isPrepared && !isBehind && unfinished === null;
+    const draft = ordered ?? (this.hasStarted ? this.#draft(book, wallMs) : null);
+    const body =
+      draft !== null && draft.operations.length > 0 && this.#modules.hasKey(draft.state.key) ? draft : null;
+    if (this.hasStarted && !isBehind && unfinished === null && body === null) {
+      this.#dueSince = Infinity;
+      if (now - this.#workedAt > IDLE_MS) proposer.release();
+      return;
+    }
+    [this.#dueSince, this.#workedAt] = [Math.min(this.#dueSince, now), now];
+    const isUrgent = !this.hasStarted || this.#isLastWriter || this.#waiting.size > 0 || ordered !== null;
+    // A rival may have done the work already, and a ballot would only disturb it.
+    const isInformed = this.#isLastWriter || this.#informedAt >= this.#dueSince;
+    if (!isInformed && this.#dueSince === now) this.#effects.push({ type: 'read', site: this.name });
+    if (isInformed && (isUrgent || (!isBehind && now - this.#dueSince > DEFER_MS)))
+      proposer.prepare(now, wallMs);
+    if (!proposer.hasBallot || isBehind) return;
+    // The next vote overwrites the head in the registers, and whoever chose it may have died before publishing it.
+    this.#publish(book, witnesses.length);
+    if (!proposer.isPrepared || this.#published < book.state.head.sequence) return;
+    const entry = unfinished ?? (body && this.#seal(body));
+    if (entry !== null) proposer.propose(entry);
+  }
+
+  /** An order has an entry of its own. One that the rules refuse by now is dropped. */
+  #ordered(book: Book, now: number): Draft | null {
+    const draft = new Draft(book, now);
+    if (this.#order !== null && draft.add({ type: 'order', ...this.#order }) === null) return draft;
+    return (this.#order = null);
+  }
+
+  #draft(book: Book, now: number): Draft {
+    const peers = [...this.books.values()].filter((one) => one !== book);
+    const reachable = peers.filter(({ state }) => this.isReachable(state.site));
+    return propose({ book, peers, reachable, waiting: this.#waiting.values(), now });
+  }
+
+  #seal({ state: { site, head, key }, time, operations }: Draft): Entry {
+    return this.#modules.seal({
+      site,
+      sequence: head.sequence + 1,
+      previous: head.hash,
+      time,
+      key,
+      operations,
+    });
+  }
+
+  #publish({ state, entries }: Book, witnesses = state.witnesses.length): void {
+    const entry = entries.at(-1);
+    if (entry === undefined || this.#isPublishing || this.#published >= entry.sequence) return;
+    this.#isPublishing = true;
+    this.#effects.push({ type: 'publish', entry, copies: quorumOf(witnesses) });
+  }
+
+  /** Whether the chain has a final entry that we lack. The entry before an accepted one is final. */
+  #isBehind({ head }: State): boolean {
+    return Math.max(this.#seen, (this.proposer.newest?.sequence ?? 0) - 1) > head.sequence;
   }
 }

@@ -35,6 +35,7 @@ if (NO_CHROMIUM !== false) {
 
 async function takePictures(en: Page, pt: Page): Promise<void> {
   const press = (name: string): Promise<void> => en.getByRole('button', { name, exact: true }).click();
+  for (const page of [en, pt]) await page.locator('.tabs button').nth(1).click();
   await en.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
   await moreWrites(en, 120);
 
@@ -47,12 +48,11 @@ async function takePictures(en: Page, pt: Page): Promise<void> {
   await press('Heal all');
   await en.locator('[data-mode="P2P"]').nth(4).waitFor(BUDGET);
 
-  for (const page of [en, pt]) await page.locator('.tabs button').nth(1).click();
+  for (const page of [en, pt]) await page.locator('.tabs button').nth(0).click();
   await press('Cut between sites');
   await en.getByText('✓ verified').waitFor(BUDGET);
-  await en.locator('.is-frozen').first().waitFor(BUDGET);
   await press('Try to spend it twice');
-  await en.getByText('for the next try').waitFor(BUDGET);
+  await en.getByRole('link', { name: 'Receipt' }).nth(1).waitFor(BUDGET);
   await moreWrites(en, 40);
   await picture(en, 'payments-en');
   await picture(pt, 'payments-pt');

@@ -36,7 +36,7 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
   let timer: NodeJS.Timeout;
 
   before(async () => {
-    const handlers = { execute: async () => undefined, evidence: async () => null };
+    const handlers = { execute: async () => undefined, pack: null };
     const page = await buildPage();
     server = await listenOn(
       roomApp({ page, feed, handlers }, { token: 'token', hosts: [] }),
@@ -62,6 +62,7 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
   it('keeps up', async (test) => {
     const page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
     await page.goto(`http://127.0.0.1:${server.port}/?lang=en&theme=dark`);
+    await page.getByRole('button', { name: 'Lattice' }).click();
     await page
       .locator('.glyph')
       .nth(NODES - 1)
@@ -83,6 +84,7 @@ describe('the page of fifty busy nodes', { skip: NO_CHROMIUM }, () => {
   it('finds nodes by name in the graph and in the table', async () => {
     const page = await browser.newPage({ viewport: { width: 1280, height: 720 } });
     await page.goto(`http://127.0.0.1:${server.port}/?lang=en&theme=dark`);
+    await page.getByRole('button', { name: 'Lattice' }).click();
     await page.getByRole('button', { name: `P2P ${NODES}` }).waitFor(BUDGET);
     await page.getByRole('searchbox', { name: 'Find a node' }).fill('node5');
     await page

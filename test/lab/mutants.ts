@@ -497,23 +497,32 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'no-overdraft',
   },
   {
-    name: 'the ledger checks no ids',
+    name: 'the ledger has a quorum of one',
     promise: null,
-    edits: [{ point: 'ledger-id-check', code: () => 'return undefined;' }],
-    scenario: 'ledger',
-    caughtBy: 'one-outcome',
-  },
-  {
-    name: 'the ledger reads nothing back from its other witness',
-    promise: null,
-    edits: [
-      {
-        point: 'ledger-read-back',
-        code: (it) => it.replace('this.#witnesses', 'this.#witnesses.slice(0, 1)'),
-      },
-    ],
+    edits: [{ point: 'ledger-quorum', code: () => 'return 1;' }],
     scenario: 'ledger',
     caughtBy: 'money-kept',
+  },
+  {
+    name: 'the ledger fences no rival',
+    promise: null,
+    edits: [{ point: 'ledger-fencing', code: () => 'return false;' }],
+    scenario: 'ledger',
+    caughtBy: 'money-kept',
+  },
+  {
+    name: 'the ledger settles after the deadline',
+    promise: null,
+    edits: [{ point: 'ledger-deadline', code: () => 'return false;' }],
+    scenario: 'ledger',
+    caughtBy: 'in-time',
+  },
+  {
+    name: 'the ledger forgets all ids at a checkpoint',
+    promise: null,
+    edits: [{ point: 'ledger-checkpoint', code: () => '' }],
+    scenario: 'ledger',
+    caughtBy: 'one-outcome',
   },
   {
     name: 'the ledger applies a credit twice',

@@ -1,4 +1,4 @@
-/** Spin searches every state of ledger/model/ledger.pml. On Debian it needs the packages spin, gcc and libc6-dev. */
+/** Spin searches every state of the models in ledger/model. On Debian it needs the packages spin, gcc and libc6-dev. */
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
@@ -6,49 +6,55 @@ import { newDirectory } from '../support/directory.ts';
 
 interface Search {
   readonly name: string;
+  readonly model: string;
   /** the model's parameters */
   readonly defines: string;
   /** the model's flag that the search must reach. Without it, the search must be complete and find nothing */
-  readonly finds?: string;
+  readonly finds: string | undefined;
 }
 
-const ONE_SLOT = 'SLOTS=1 HOMES=0';
-const THREE_WITNESSES = `${ONE_SLOT} IDS=1 WITNESSES=3`;
-const CLONED_DONOR = 'ABSTRACT_APPEND SLOTS_0=2';
-const NO_CLONE = 'CLONED=2 SLOTS=7';
+const of = (
+  model: string,
+  rows: readonly (readonly [name: string, defines: string, finds?: string])[],
+): readonly Search[] =>
+  rows.map(([name, defines, finds]) => ({
+    name,
+    model: path.join(import.meta.dirname, `../../ledger/model/${model}.pml`),
+    defines,
+    finds,
+  }));
 
-const SEARCHES: readonly Search[] = [
-  { name: 'safe: one slot, two witnesses, a clone, a lost disk', defines: ONE_SLOT },
-  { name: 'safe: the same with three witnesses', defines: THREE_WITNESSES },
-  {
-    name: 'safe: a chain of two, two witnesses, a clone, a lost disk',
-    defines: 'CLONED=1 SLOTS=2 SLOTS_0=0 HOMES=1 IDS=1',
-  },
-  { name: 'safe: both sites collect the same money', defines: NO_CLONE },
-  { name: 'safe: the donor has a clone', defines: CLONED_DONOR },
-  { name: 'safe: the requester has a clone', defines: `${CLONED_DONOR} CLONED=1` },
-  { name: 'safe: both ids go to a site and its clone', defines: 'ABSTRACT_APPEND HOMES=0 SLOTS=3' },
-
-  { name: 'reachable: a settlement with granted money', defines: CLONED_DONOR, finds: 'paidWithGrant' },
-  { name: "reachable: a process adopts its clone's entry", defines: ONE_SLOT, finds: 'adopted' },
-  { name: 'reachable: a fork stops a process', defines: ONE_SLOT, finds: 'forkStop' },
-
-  { name: 'weakened: w=all without read-back', defines: `${ONE_SLOT} NO_READ_BACK`, finds: 'twoFinal' },
-  { name: 'weakened: reading one witness', defines: `${ONE_SLOT} READS=1`, finds: 'twoFinal' },
-  { name: 'weakened: reading two of three', defines: `${THREE_WITNESSES} READS=2`, finds: 'twoFinal' },
-  { name: 'weakened: both disks are lost', defines: `${ONE_SLOT} LOSSES=2`, finds: 'entryLost' },
-  { name: 'weakened: no funds check', defines: `${NO_CLONE} NO_FUNDS_CHECK`, finds: 'overdraft' },
-  { name: 'weakened: no id check', defines: `${NO_CLONE} NO_ID_CHECK`, finds: 'idRepeated' },
-  { name: 'weakened: any site decides an id', defines: `${NO_CLONE} NO_HOME`, finds: 'idRepeated' },
-  { name: 'weakened: a credit is applied twice', defines: `${NO_CLONE} CREDIT_TWICE`, finds: 'moneyChanged' },
-  {
-    name: 'weakened: a foreign entry counts without a successor',
-    defines: `${CLONED_DONOR} NO_SUCCESSOR`,
-    finds: 'moneyChanged',
-  },
+const SEARCHES = [
+  ...of('register', [
+    ['safe: two of three, two processes, three entries', 'SLOTS=3'],
+    ['safe: two of three, three processes', 'PROCESSES=3'],
+    ['safe: three of four, and one disk is rolled back', 'WITNESSES=4 LOSSES=1'],
+    ['safe: an entry replaces witnesses', 'REPLACE'],
+    ["reachable: a process finishes its rival's entry", '', 'adopted'],
+    ['reachable: new witnesses decide', 'REPLACE', 'replaced'],
+    ['weakened: two of three, and one disk is rolled back', 'LOSSES=1', 'twoFinal'],
+    ['weakened: three of four, and two disks are rolled back', 'WITNESSES=4 LOSSES=2 SLOTS=1', 'twoFinal'],
+    ['weakened: a quorum of one', 'QUORUM=1', 'twoFinal'],
+    ['weakened: no fencing', 'NO_FENCING', 'twoFinal'],
+    ['weakened: writes without If-Match', 'NO_CONDITION', 'twoFinal'],
+    ['weakened: an accepted entry is ignored', 'NO_ADOPTION', 'twoFinal'],
+    ['weakened: the next vote does not wait for the publication', 'NO_PUBLISHING', 'entryLost'],
+    ["weakened: the old witnesses' promises count for the new ones", 'REPLACE KEEPS_BALLOT', 'twoFinal'],
+  ]),
+  ...of('escrow', [
+    ['safe: both sites collect the same money, and forget ids', ''],
+    ['reachable: a settlement with granted money', '', 'paidWithGrant'],
+    ['reachable: an id is forgotten', '', 'forgotten'],
+    ['weakened: no funds check', 'NO_FUNDS_CHECK', 'overdraft'],
+    ['weakened: no id check', 'NO_ID_CHECK', 'idRepeated'],
+    ['weakened: any site decides an id', 'NO_HOME', 'idRepeated'],
+    ['weakened: a checkpoint forgets that it has forgotten', 'FORGETS_IDS', 'idRepeated'],
+    ['weakened: no deadline', 'NO_DEADLINE', 'settledLate'],
+    ['weakened: a credit is applied twice', 'CREDIT_TWICE', 'moneyChanged'],
+    ['weakened: a grant counts before it is final', 'CREDITS_PROPOSALS', 'moneyChanged'],
+  ]),
 ];
 
-const MODEL = path.join(import.meta.dirname, '..', '..', 'ledger', 'model', 'ledger.pml');
 /** Far above what the searches need. One that reaches a limit fails. */
 const LIMITS = { depth: 100_000, megabytes: 1_000, ms: 300_000 };
 
@@ -66,7 +72,7 @@ async function verify(search: Search): Promise<string> {
     const options = { cwd: place, env: { ...process.env, TMPDIR: place }, timeout: LIMITS.ms };
     return (await promisify(execFile)(program, args, options)).stdout;
   };
-  await run('spin', ...definesOf(search), '-a', MODEL);
+  await run('spin', ...definesOf(search), '-a', search.model);
   // A search that stops at its first find is too short to repay the optimiser.
   const level = search.finds === undefined ? '-O1' : '-O0';
   await run(
@@ -85,7 +91,9 @@ async function verify(search: Search): Promise<string> {
 }
 
 function definesOf({ defines, finds }: Search): readonly string[] {
-  return [...defines.split(' '), ...(finds === undefined ? [] : [`FIND=${finds}`])].map((one) => `-D${one}`);
+  return [...defines.split(' ').filter(Boolean), ...(finds === undefined ? [] : [`FIND=${finds}`])].map(
+    (one) => `-D${one}`,
+  );
 }
 
 /** The verifier exits with 0 whatever it finds, so its report decides. @returns null if it is as expected */
@@ -102,5 +110,5 @@ function problemOf({ finds }: Search, output: string): string | null {
 
 function traceCommandOf(search: Search): string {
   const spin = `spin ${definesOf(search).join(' ')}`;
-  return `cp ${MODEL} . && ${spin} -run -m${LIMITS.depth} ledger.pml; ${spin} -t -p ledger.pml`;
+  return `cp ${search.model} m.pml && ${spin} -run -m${LIMITS.depth} m.pml; ${spin} -t -p m.pml`;
 }

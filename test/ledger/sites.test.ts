@@ -1,27 +1,40 @@
-/** The ledger's processes on real nodes: their API, their commands, and what they do when a node fails. */
-import { readFileSync, writeFileSync } from 'node:fs';
+/** The ledger's processes on real nodes. The tests are the steps of one story. */
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { Ledger, TWO_SITES, type LedgerProcess } from '../../chaos/lattice/ledger/sites.ts';
-import { LatticeClient, type Json } from '../../client/index.ts';
-import { Genesis } from '../../ledger/core/schema.ts';
-import { Keys } from '../../ledger/keys.ts';
+import { idOf, type Transfer } from '../../chaos/lattice/ledger/ops.ts';
+import type { LedgerProcess, Told } from '../../chaos/lattice/ledger/process.ts';
+import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
+import { LatticeClient } from '../../client/index.ts';
 
 const WAIT_MS = 30_000;
-const transfer = (id: string, amount: number) => ({ id, from: 'ana', to: 'bia', amount });
+const LONG_MS = 180_000;
 
 let cluster: RealCluster;
 let ledger: Ledger;
-let north: LedgerProcess;
-let south: LedgerProcess;
+let lattice: LatticeClient;
+let [north, north2, south, south2] = [] as unknown as [
+  LedgerProcess,
+  LedgerProcess,
+  LedgerProcess,
+  LedgerProcess,
+];
+let ids = 0;
 
 beforeAll(async () => {
   const main = process.env['BUILT_NODE'] ?? '';
-  cluster = await openCluster('processes', { nodes: 4, runId: `ledger-test-${process.pid}`, main });
-  ledger = await Ledger.start({ cluster, sites: TWO_SITES, issued: { ana: 1_000, bia: 1_000 } });
-  [north, south] = ledger.processes as [LedgerProcess, LedgerProcess];
-}, 120_000);
+  cluster = await openCluster('processes', { nodes: 5, runId: `ledger-test-${process.pid}`, main });
+  lattice = new LatticeClient({ endpoints: urlOf(4) });
+  // An entry with one operation counts as 21, so every third has a checkpoint.
+  ledger = await Ledger.start({ cluster, issued: { ana: 1_000, bia: 1_000_000 }, checkpointEvery: 60 });
+  [north, north2, south, south2] = ledger.processes as [
+    LedgerProcess,
+    LedgerProcess,
+    LedgerProcess,
+    LedgerProcess,
+  ];
+}, LONG_MS);
 
 afterAll(async () => {
   await ledger.close();
@@ -29,229 +42,350 @@ afterAll(async () => {
 });
 
 it('answers bad input with a problem, and changes nothing', async () => {
-  const before = (await north.report())?.accounts;
-  const good = transfer('north.bad', 1);
-  const post = async (body: unknown, token = north.token, query = '') => {
+  const before = (await north.report())?.sites;
+  const good = transferAt(north, 1);
+  const post = async (body: unknown, token = north.options.token, target = '/transfers') => {
     const headers = { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' };
     const text = typeof body === 'string' ? body : JSON.stringify(body);
-    const { status, headers: got } = await fetch(`${north.url}/transfers${query}`, {
-      method: 'POST',
-      headers,
-      body: text,
-    });
+    const { status, headers: got } = await fetch(north.url + target, { method: 'POST', headers, body: text });
     expect(got.get('Content-Type')).toContain('application/problem+json');
     return status;
   };
   const changes = [
     ...[0, -1, 1.5, '1', 2 ** 53, null].map((amount) => ({ amount })),
-    ...['bad', 'west.1', 'north.', 'north.a/b'].map((id) => ({ id })),
-    ...['ana', 'nobody', 'constructor'].map((to) => ({ to })),
+    ...[
+      'north.rent',
+      'north.1.a',
+      `${good.id}/b`,
+      transferAt(south, 1).id,
+      idOf('north', Date.now() + 600_000, 0),
+    ].map((id) => ({ id })),
+    ...['bia', 'nobody', 'constructor'].map((to) => ({ to })),
     { memo: 'x' },
-  ];
-  for (const body of ['', '{', '[]', 'x'.repeat(2_000), ...changes.map((change) => ({ ...good, ...change }))])
+  ].map((change) => ({ ...good, ...change }));
+  for (const body of [
+    '',
+    '{',
+    '[]',
+    Array(1_001).fill(good),
+    ...changes,
+    ...changes.map((bad) => [good, bad]),
+  ])
     expect([body, await post(body)]).toEqual([body, 400]);
-  expect([await post(good, 'wrong'), await post(good, north.token, '?wait_ms=-1')]).toEqual([401, 400]);
-  expect((await fetch(`${north.url}/accounts`)).status).toBe(401);
-  expect((await north.report())?.accounts).toEqual(before);
+  const order = {
+    order: { type: 'issue', site: 'north', number: 1, account: 'ana', amount: 1 },
+    signature: `${'A'.repeat(86)}==`,
+  };
+  const { token } = north.options;
+  expect([
+    await post(good, 'wrong'),
+    await post(good, token, '/transfers?wait_ms=-1'),
+    await post(order, token, '/orders'),
+  ]).toEqual([401, 400, 401]);
+  expect((await fetch(`${north.url}/metrics`)).status).toBe(401);
+  expect((await north.report())?.sites).toEqual(before);
 });
 
-it('gives an id one outcome at both sites and after a kill, with a receipt that an export confirms', async () => {
-  const paid = await north.pay(transfer('north.1', 700), WAIT_MS);
-  expect(paid.outcome).toBe('settled');
-  await north.kill();
-  await north.start();
-  await north.untilServing();
-  expect(await north.pay(transfer('north.1', 700), WAIT_MS)).toEqual(paid);
-  expect((await south.pay(transfer('north.1', 700), WAIT_MS)).outcome).toBe('settled');
-  expect((await south.pay(transfer('north.1', 701), WAIT_MS)).outcome).toBe('id-reused');
-  expect((await south.pay(transfer('south.1', 301), WAIT_MS)).outcome).toBe('no-funds');
-
-  const text = JSON.stringify(paid);
-  expect(await ledger.run(['receipt', '-'], text)).toEqual({
-    exitCode: 0,
-    output: expect.stringContaining('700 centavos'),
-  });
-  expect((await ledger.run(['receipt', '-'], text.replace(':700', ':900'))).exitCode).toBe(1);
-  const file = join(ledger.directory, 'receipt.json');
-  writeFileSync(file, text);
-  const exported = await ledger.export('south');
-  expect(await ledger.run(['audit', '-', file], exported)).toEqual({
-    exitCode: 0,
-    output: expect.stringContaining('1 settled'),
-  });
-  expect(await ledger.run(['audit', '-'], exported.replace(':700', ':900'))).toMatchObject({ exitCode: 1 });
-}, 120_000);
-
-it('refuses two names of one node as witnesses', async () => {
-  const url = cluster.nodes[0]?.url ?? '';
-  const words = [
-    'serve',
-    '--site',
-    'north',
-    '--port',
-    '0',
-    '--witness',
-    url,
-    url.replace('127.0.0.1', 'localhost'),
-  ];
-  expect(await ledger.run(words)).toEqual({
-    exitCode: 2,
-    output: expect.stringContaining('different nodes'),
-  });
-});
-
-describe('a ledger that has lost its past', () => {
-  let other: Ledger;
-  let first: LedgerProcess;
-  let second: LedgerProcess;
-  let lattice: LatticeClient;
-  /** north's chain, with its heartbeat */
-  let prefix: string;
-  const deleted = new Map<string, Json>();
-
-  // A second ledger on the same nodes: ledgers with different keys do not disturb each other.
-  beforeAll(async () => {
-    lattice = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
-    other = await Ledger.start({ cluster, sites: TWO_SITES, issued: { ana: 1_000, bia: 1_000 } });
-    [first, second] = other.processes as [LedgerProcess, LedgerProcess];
-    prefix = `${prefixOf(other)}/north/`;
-    for (const [i, amount] of [496, 1, 1, 1, 1].entries())
-      expect((await first.pay(transfer(`north.${i + 1}`, amount), WAIT_MS)).outcome).toBe('settled');
-    await until(async () => (await second.report())?.accounts[0]?.balance === 500);
-  }, 120_000);
-
-  afterEach(async () => {
-    for (const [key, value] of deleted) await lattice.put(key, value, { w: 'all' });
-    deleted.clear();
-    for (const one of [first, second]) {
-      if (one.pid === null) await one.start();
-      await one.untilServing();
-    }
-  }, 120_000);
-
-  afterAll(() => other.close());
-
-  it.each([
-    ['its first entry', 1, 2],
-    ['an entry in the middle', 3, 4],
-    ['several entries', 2, 5],
-  ])(
-    'refuses to start without %s, and writes nothing into the gap',
-    async (_, from, to) => {
-      await first.kill();
-      await remove(from, to, 'heartbeat');
-      await first.start();
-      await expectRefusal(first, 'incomplete', `Entry ${from} of north`);
-      expect(await lattice.count({ start: slot(from), end: slot(to) })).toBe(0);
-    },
-    120_000,
-  );
-
-  it('refuses to start without the end of its chain, if its heartbeat has announced that', async () => {
-    await until(async () => Number((await lattice.get(`${prefix}heartbeat`))?.value) >= 5);
-    await first.kill();
-    await remove(4, 1_000);
-    await first.start();
-    await expectRefusal(first, 'incomplete', 'Entry 4 of north');
-  }, 120_000);
-
-  it("refuses to start with a gap in another site's chain", async () => {
-    await Promise.all([first.kill(), second.kill()]);
-    await remove(2, 3);
-    await second.start();
-    await expectRefusal(second, 'incomplete', 'Entry 2 of north');
-  }, 120_000);
-
-  it('stops serving when one of its entries is deleted while it runs', async () => {
-    await remove(2, 3);
-    await expectRefusal(first, 'incomplete', 'Entry 2 of north');
-  }, 120_000);
-
-  it('refuses an edited genesis, and serves the original again', async () => {
-    const file = join(other.directory, 'genesis.json');
-    const text = readFileSync(file, 'utf8');
-    const { sites, accounts } = Genesis.parse(JSON.parse(text));
-    await first.kill();
-    writeFileSync(file, JSON.stringify({ sites, accounts: [...accounts, { name: 'caio', shares: [0, 0] }] }));
-    try {
-      await first.start();
-      await expectRefusal(first, 'wrong-genesis', prefix);
-    } finally {
-      await first.kill();
-      writeFileSync(file, text);
-    }
-  }, 120_000);
-
-  it('still knows its payments once everything is back', async () => {
-    expect((await first.pay(transfer('north.1', 500), WAIT_MS)).outcome).toBe('id-reused');
-    expect((await first.report())?.accounts[0]?.balance).toBe(500);
-  });
-
-  function slot(sequence: number): string {
-    return prefix + String(sequence).padStart(12, '0');
-  }
-
-  /** Deletes north's entries from `from` up to, but without, `to`. They are put back after the test. */
-  async function remove(from: number, to: number, ...others: readonly string[]): Promise<void> {
-    for await (const { key, value } of lattice.list({ start: slot(from), end: slot(to) }))
-      deleted.set(key, value);
-    for (const key of [...deleted.keys(), ...others.map((name) => prefix + name)])
-      await lattice.delete(key, { w: 'all' });
-  }
-
-  async function expectRefusal(site: LedgerProcess, status: string, reason: string): Promise<void> {
-    let health: { readonly status?: string } = {};
-    const isRefusing = async (): Promise<true | null> => {
-      health = await fetch(`${site.url}/health`).then(
-        async (answer) => (await answer.json()) as object,
-        () => ({}),
-      );
-      return health.status === status || null;
-    };
-    await poll(isRefusing, { everyMs: 100, budgetMs: WAIT_MS });
-    expect(health).toMatchObject({ status, reason: expect.stringContaining(reason) });
-    const answer = await fetch(`${site.url}/transfers`, {
-      method: 'POST',
-      headers: { Authorization: `Bearer ${site.token}`, 'Content-Type': 'application/json' },
-      body: JSON.stringify(transfer(`${site.site}.again`, 500)),
+it(
+  'gives an id one outcome at both processes and after a kill, with receipts that have a time',
+  async () => {
+    const rent = { ...transferAt(north, 700), from: 'ana', to: 'bia' };
+    const paid = await pay(north, rent);
+    expect(paid.outcome).toBe('settled');
+    await restart(north);
+    expect([await pay(north, rent), await pay(north2, rent)]).toEqual([paid, paid]);
+    expect((await pay(north2, { ...rent, amount: 701 })).outcome).toBe('id-reused');
+    const refused = await pay(south, { ...transferAt(south, 301), from: 'ana', to: 'bia' });
+    const check = (text: string) => ledger.run(['receipt', '-'], text);
+    const time = new Date(paid.finalMs ?? 0).toISOString();
+    expect(await check(JSON.stringify(paid))).toEqual({
+      exitCode: 0,
+      output: expect.stringMatching(`paid 700 .*\nfinal at ${time}.*\nledger [0-9a-f]{64}`),
     });
-    expect(await answer.json()).toMatchObject({ status: 503, detail: expect.stringContaining(reason) });
-  }
-});
+    expect(await check(JSON.stringify(refused))).toEqual({
+      exitCode: 0,
+      output: expect.stringContaining('rejected (no-funds)'),
+    });
+    expect((await check(JSON.stringify(paid).replace(':700', ':900'))).exitCode).toBe(1);
+    expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({ balance: 300 });
+    expect(await north2.ask('/metrics')).toContain('aethel_ledger_transfers_total{outcome="settled"} 1');
+  },
+  LONG_MS,
+);
 
-it('pauses a site while one of its nodes is down, and shows its share as frozen', async () => {
-  await cluster.nodes[1]?.kill();
-  expect((await north.pay(transfer('north.2', 1), 500)).outcome).toBe('pending');
-  await until(async () => (await south.report())?.sites[0]?.frozen === true);
-  expect((await north.report())?.status).toBe('paused');
-  expect((await south.pay({ id: 'south.2', from: 'bia', to: 'ana', amount: 501 }, WAIT_MS)).outcome).toBe(
-    'funds-unreachable',
-  );
-  await cluster.nodes[1]?.start();
-  await until(async () => (await north.report())?.status === 'serving');
-}, 120_000);
+it(
+  'settles a batch of a thousand with the longest ids',
+  async () => {
+    const batch = Array.from({ length: 1_000 }, () => transferAt(north, 1));
+    const answers = await north.pay(
+      batch.map((one) => ({ ...one, id: one.id.padEnd(81, 'x') })),
+      WAIT_MS,
+    );
+    expect(new Set(answers.map(({ outcome }) => outcome))).toEqual(new Set(['settled']));
+  },
+  LONG_MS,
+);
 
-it('pauses an idle site that reaches none of its nodes', async () => {
-  const nodes = cluster.nodes.slice(2);
-  await Promise.all(nodes.map((node) => node.kill()));
-  await until(async () => (await south.report())?.status === 'paused');
-  await Promise.all(nodes.map((node) => node.start()));
-  await until(async () => (await south.report())?.status === 'serving');
-}, 120_000);
+it(
+  'pays while any one witness is down, and lets a payment expire that it could not decide',
+  async () => {
+    await cluster.nodes[0]?.kill();
+    for (const one of [north, north2]) expect((await pay(one, transferAt(one, 1))).outcome).toBe('settled');
+    await until(
+      async () => (await north.report())?.sites[0]?.hash === (await north2.report())?.sites[0]?.hash,
+    );
+    await cluster.nodes[1]?.kill();
+    await until(async () => (await north.report())?.status === 'paused');
+    const rent = transferAt(north, 1, 1_000);
+    expect((await north.pay([rent], 2_500))[0]?.outcome).toBe('pending');
+    await Promise.all(cluster.nodes.slice(0, 2).map((node) => node.start()));
+    expect((await pay(north, rent)).outcome).toBe('expired');
+  },
+  LONG_MS,
+);
 
-it('stops a site whose next slot holds something else, and says so', async () => {
-  const lattice = new LatticeClient({ endpoints: cluster.nodes[2]?.url ?? '' });
-  const sequence = ((await south.report())?.sites[1]?.sequence ?? 0) + 1;
-  await lattice.put(`${prefixOf(ledger)}/south/${String(sequence).padStart(12, '0')}`, 'rival');
-  expect((await south.pay(transfer('south.3', 1), 500)).outcome).toBe('pending');
-  await until(async () => (await south.report())?.status === 'forked');
-}, 60_000);
+it(
+  'lets no standby on other nodes pay',
+  async () => {
+    const standby = await ledger.add({ name: 'standby', site: 'north', home: 'node3' }, [
+      'node3',
+      'node4',
+      'node5',
+    ]);
+    await standby.start();
+    await until(async () => (await standby.ask('/health')).includes('Only 1 of 3 witnesses'));
+    expect(await standby.ask('/transfers', transferAt(north, 1))).toContain('"status":503');
+    await ledger.processes.pop()?.kill();
+  },
+  LONG_MS,
+);
 
-async function until(holds: () => Promise<boolean>): Promise<void> {
-  expect(await poll(async () => (await holds()) || null, { everyMs: 100, budgetMs: WAIT_MS })).toBe(true);
+it(
+  'writes an entry or a checkpoint again that was deleted or overwritten',
+  async () => {
+    for (let i = 0; i < 3; i += 1) await pay(north, transferAt(north, 1));
+    await until(async () => (await keysOf('checkpoint')).length > 0);
+    const [first = '', second = ''] = (await keysOf('entry')).slice(-3);
+    const values = await Promise.all([first, second].map(async (key) => (await lattice.get(key))?.value));
+    await lattice.delete(first, { w: 'all' });
+    await lattice.put(second, 'oops', { w: 'all' });
+    await until(async () => {
+      const now = await Promise.all([first, second].map(async (key) => (await lattice.get(key))?.value));
+      return JSON.stringify(now) === JSON.stringify(values);
+    });
+    await lattice.deletePrefix(`${await prefixOf()}checkpoint/`, { w: 'all' });
+    await until(async () => (await keysOf('checkpoint')).length > 0);
+  },
+  LONG_MS,
+);
+
+it(
+  'does not start without an entry, says which, and writes nothing into the gap',
+  async () => {
+    await Promise.all([north.kill(), north2.kill()]);
+    const key = (await keysOf('entry')).at(-2) ?? '';
+    const value = (await lattice.get(key))?.value ?? null;
+    await lattice.delete(key, { w: 'all' });
+    await north.start();
+    await until(async () => (await north.ask('/health')).includes('"incomplete"'));
+    expect(await north.ask('/transfers', transferAt(north, 1))).toMatch(
+      new RegExp(`503.*Entry ${Number(key.slice(-12))} of north is missing`),
+    );
+    expect(await lattice.get(key)).toBeNull();
+    await lattice.put(key, value);
+    await north.untilServing();
+    await restart(north2);
+  },
+  LONG_MS,
+);
+
+it(
+  'refuses an edited genesis, and one of release 1.0',
+  async () => {
+    const file = join(ledger.directory, 'north', 'genesis.json');
+    const text = readFileSync(file, 'utf8');
+    const serve = (genesis: string) => {
+      writeFileSync(file, genesis);
+      return ledger
+        .run(['serve', '--site', 'north', '--nodes', urlOf(0)], '', 'north')
+        .finally(() => writeFileSync(file, text));
+    };
+    expect(await serve(text.replace('"bia"', '"caio"'))).toEqual({
+      exitCode: 2,
+      output: expect.stringContaining('has been edited'),
+    });
+    expect(await serve('{"sites":[],"accounts":[]}')).toEqual({
+      exitCode: 2,
+      output: expect.stringContaining('release 1.0'),
+    });
+    const twice = `east=${[urlOf(0), urlOf(0).replace('127.0.0.1', 'localhost'), urlOf(1)].join()}`;
+    expect(await ledger.run(['init', '--sites', twice], '', 'other')).toEqual({
+      exitCode: 2,
+      output: expect.stringContaining('different nodes'),
+    });
+  },
+  LONG_MS,
+);
+
+it(
+  'opens an account, issues money once, and adds a site that spends it',
+  async () => {
+    await order(north, 'open-accounts', 'caio');
+    for (let i = 0; i < 2; i += 1) await order(north2, 'issue', 'caio', '50', '--number', '2');
+    for (const name of ['genesis.json', 'token'])
+      cpSync(join(ledger.directory, 'north', name), join(ledger.directory, 'west', name));
+    await order(
+      north,
+      'add-site',
+      'west',
+      '--key',
+      await keygen('west'),
+      '--witnesses',
+      ...[0, 2, 4].map(urlOf),
+    );
+    const west = await ledger.add({ name: 'west-1', site: 'west', home: 'node1' }, [
+      'node1',
+      'node3',
+      'node5',
+    ]);
+    await west.start();
+    await west.untilServing();
+    const spent = await pay(west, { ...transferAt(west, 50), from: 'caio' });
+    expect((await ledger.run(['receipt', '-'], JSON.stringify(spent))).output).toContain('paid 50');
+    expect((await pay(south, { ...transferAt(south, 1), from: 'caio' })).outcome).toBe('no-funds');
+  },
+  LONG_MS,
+);
+
+it(
+  'replaces a key, and a witness that has lost its disk',
+  async () => {
+    const wipe = cluster.fault({ kind: 'wipe', nodes: ['node3'] });
+    await wipe.inject({ probes: false });
+    await wipe.lift();
+    await cluster.nodes[3]?.kill();
+    await until(
+      async () => (
+        await south.pay([transferAt(south, 1, 1_000)], 500),
+        (await south.report())?.status === 'paused'
+      ),
+    );
+    await cluster.nodes[3]?.start();
+    await south.untilServing();
+    await order(south, 'configure', '--key', await keygen('south'), '--witnesses', ...[2, 3, 4].map(urlOf));
+    await cluster.nodes[3]?.kill();
+    const paid = await pay(south2, transferAt(south2, 1));
+    expect((await ledger.run(['receipt', '-'], JSON.stringify(paid))).output).toContain('paid 1');
+    await cluster.nodes[3]?.start();
+  },
+  LONG_MS,
+);
+
+it(
+  'archives what it forgets, finds it there, and audits all against signed heads',
+  async () => {
+    const old = transferAt(north, 3, 2_000);
+    expect((await pay(north, old)).outcome).toBe('settled');
+    const isForgotten = async (): Promise<boolean> => (
+      await pay(north, transferAt(north, 1, 2_000)),
+      (await pay(north, old)).outcome === 'archived'
+    );
+    await until(isForgotten, 2 * WAIT_MS);
+    await until(async () => !(await keysOf('entry')).some((key) => key.endsWith('/000000000001')));
+    await restart(north);
+    expect((await pay(north, old)).outcome).toBe('archived');
+    const sources = await ledger.export();
+    const { output } = await ledger.run(['find', ...sources, '--ids', old.id, 'north.1.never']);
+    expect(
+      output
+        .trim()
+        .split('\n')
+        .map((line) => JSON.parse(line) as unknown),
+    ).toMatchObject([{ ...old, outcome: 'settled' }, { outcome: 'none' }]);
+    expect(await ledger.run(['audit', ...sources])).toEqual({
+      exitCode: 0,
+      output: expect.stringMatching(/^caio 0$[^]*^sound/m),
+    });
+    for (const source of sources.slice(0, 3))
+      expect([
+        source,
+        (await ledger.run(['audit', ...sources.filter((one) => one !== source)])).exitCode,
+      ]).toEqual([source, 1]);
+  },
+  LONG_MS,
+);
+
+it(
+  'recovers a site that is lost for good, with its money',
+  async () => {
+    const share = (await north.report())?.accounts.find(({ name }) => name === 'bia')?.shares['north'];
+    await Promise.all([north.kill(), north2.kill(), ...cluster.nodes.slice(0, 2).map((node) => node.kill())]);
+    const heir = await ledger.add({ name: 'heir', site: 'north', home: 'node3' }, [
+      'node3',
+      'node4',
+      'node5',
+    ]);
+    await heir.start();
+    const headAt = async (one: LedgerProcess): Promise<string> =>
+      /"name":"north","sequence":\d+,"hash":"(\w+)"/.exec(await one.ask('/sites'))?.[1] ?? one.name;
+    await until(async () => (await headAt(heir)) === (await headAt(south)));
+    await order(
+      heir,
+      'recover',
+      '--after',
+      await headAt(heir),
+      '--key',
+      await keygen('north'),
+      '--witnesses',
+      ...[2, 3, 4].map(urlOf),
+    );
+    await heir.untilServing();
+    expect((await pay(heir, transferAt(heir, share ?? 0))).outcome).toBe('settled');
+    await until(async () => (await headAt(heir)) === (await headAt(south)));
+  },
+  LONG_MS,
+);
+
+/** From Bia to Ana. */
+function transferAt({ site }: LedgerProcess, amount: number, leftMs = 20_000): Transfer {
+  return { id: idOf(site, Date.now() + leftMs, (ids += 1)), from: 'bia', to: 'ana', amount };
 }
 
-function prefixOf({ directory }: Ledger): string {
-  const genesis = Genesis.parse(JSON.parse(readFileSync(join(directory, 'genesis.json'), 'utf8')));
-  return `ledger/${new Keys(genesis).genesisHash.slice(0, 16)}`;
+async function pay(at: LedgerProcess, transfer: Transfer): Promise<Told> {
+  return (await at.pay([transfer], WAIT_MS))[0] ?? { outcome: 'pending' };
+}
+
+async function order(at: LedgerProcess, ...words: readonly string[]): Promise<void> {
+  expect(await ledger.run([...words, '--at', at.url])).toEqual({
+    exitCode: 0,
+    output: expect.stringContaining('carried out'),
+  });
+}
+
+async function keygen(site: string): Promise<string> {
+  return (await ledger.run(['keygen'], '', site)).output.trim();
+}
+
+async function restart(one: LedgerProcess): Promise<void> {
+  await one.kill();
+  await one.start();
+  await one.untilServing();
+}
+
+async function until(holds: () => Promise<boolean>, budgetMs = WAIT_MS): Promise<void> {
+  expect(await poll(async () => (await holds()) || null, { everyMs: 100, budgetMs })).toBe(true);
+}
+
+function urlOf(node: number): string {
+  return cluster.nodes[node]?.url ?? '';
+}
+
+async function prefixOf(): Promise<string> {
+  return `ledger/north/${/"ledger":"(\w{16})/.exec(await south.ask('/sites'))?.[1]}/`;
+}
+
+async function keysOf(folder: string): Promise<readonly string[]> {
+  const keys = [];
+  for await (const key of lattice.keys({ prefix: `${await prefixOf()}${folder}/` })) keys.push(key);
+  return keys;
 }

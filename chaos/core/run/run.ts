@@ -283,7 +283,7 @@ class Running {
     if (cluster !== undefined) {
       this.#options.progress('cleaning up');
       await this.#keepLogs(cluster.nodes);
-      this.#cleanUp = await cluster.close();
+      if (this.#opened?.isBorrowed !== true) this.#cleanUp = await cluster.close();
     }
     await this.#history.close();
   }

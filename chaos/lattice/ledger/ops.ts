@@ -1,66 +1,88 @@
 /** The operations of a history in which clients use the ledger. Amounts are centavos. */
 import { z } from 'zod';
-import { callType, eventType, ShortText as name, Timestamp } from '../../plugin.ts';
-import type { Call, Outcome } from '../../plugin.ts';
+import { callType, eventType, LongText, ShortText as name } from '../../plugin.ts';
+import type { Call, Op, Outcome } from '../../plugin.ts';
 
-const list = <T extends z.ZodType>(item: T) => z.array(item).max(100).readonly();
+const list = <T extends z.ZodType>(item: T) => z.array(item).max(1_000).readonly();
+const transfer = { id: name, from: name, to: name, amount: z.number() };
 
-/** `purpose`: it spends a whole balance while all is well, or it asks for the outcome at the end */
+/**
+ * `sentMs`: since the epoch, as are the deadline in its id and `finalMs`. `purpose`: it is one of the honest payments
+ * that go on at a fixed rate, or it spends a whole balance while all is well
+ */
 const Request = z.strictObject({
-  site: name,
-  id: name,
-  from: name,
-  to: name,
-  amount: z.number(),
-  purpose: z.enum(['whole-balance', 'final']).optional(),
+  ...transfer,
+  sentMs: z.number(),
+  purpose: z.enum(['steady', 'whole-balance']).optional(),
 });
+export type Transfer = Pick<z.infer<typeof Request>, keyof typeof transfer>;
 
-/** `unknown`: there was no answer. `entry`: the sequence that its receipt names */
+/** `archived`: the site has forgotten the id. `entry` and `hash` name the entry of its receipt */
 const Answer = z.strictObject({
-  outcome: z.enum(['settled', 'no-funds', 'funds-unreachable', 'pending', 'id-reused', 'unknown']),
+  outcome: z.enum([
+    'settled',
+    'no-funds',
+    'funds-unreachable',
+    'expired',
+    'id-reused',
+    'archived',
+    'pending',
+  ]),
   entry: z.number().optional(),
+  hash: name.optional(),
+  finalMs: z.number().optional(),
 });
+export type Answer = z.infer<typeof Answer>;
 
+/** One payment with all its tries, until a process of its site gives a last answer. */
 export const PAY = callType('ledger.pay', { input: Request, output: Answer, failure: Answer });
 
+export const Recorded = z.object({ ...transfer, outcome: name, sequence: z.number() });
+export type Recorded = z.infer<typeof Recorded>;
+
 export const LEDGER = {
-  /** `witnesses`: the nodes of each site */
+  /** `nodes`: those of the layout */
   genesis: eventType(
     'ledger',
     'genesis',
-    z.strictObject({
-      issued: list(z.tuple([name, z.number()]).readonly()),
-      witnesses: list(z.tuple([name, list(name)]).readonly()),
-    }),
+    z.strictObject({ issued: list(z.tuple([name, z.number()]).readonly()), nodes: list(name) }),
   ),
-  /** What a site reports: each account's balance, and its smallest share. */
+  /** What a process reports: each account's balance, and its smallest share. */
   balances: eventType(
     'ledger',
     'balances',
     z.strictObject({
-      site: name,
+      process: name,
       status: name,
       accounts: list(z.tuple([name, z.number(), z.number()]).readonly()),
+      /** false: it has read the credit of a grant before the grant, and says so */
+      isConsistent: z.boolean(),
       isFinal: z.literal(true).optional(),
     }),
   ),
-  /** From `from` until now, a process of the ledger was dead, or had a clone. */
-  fault: eventType(
+  /** The lab stops a process, or lets it run again. */
+  process: eventType(
     'ledger',
-    'fault',
-    z.strictObject({ from: Timestamp, site: name, kind: z.enum(['kill', 'clone']) }),
+    'process',
+    z.strictObject({ name, state: z.enum(['killed', 'frozen', 'started']) }),
   ),
+  /** A part of the outcomes in the exports and archives, at the end. */
+  recorded: eventType('ledger', 'recorded', list(Recorded)),
+  /** The ledger's own audit of them. `problem` null: it is sound */
+  audit: eventType('ledger', 'audit', z.strictObject({ problem: LongText.nullable() })),
 };
 
 /** The two values of a call in one. */
-export type Payment = z.infer<typeof Request> & z.infer<typeof Answer> & Pick<Call, 'invokedAt' | 'endedAt'>;
+export type Payment = z.infer<typeof Request> & Answer & Pick<Call, 'invokedAt' | 'endedAt'>;
 
-/** @returns null for other calls */
-export function paymentOf(call: Call | null): Payment | null {
+/** @param call the one that this operation completes. @returns a payment as it begins or ends; null for others */
+export function paymentOf({ type, f, value, time }: Op, call: Call | null): Payment | null {
+  if (type === 'invoke' && f === PAY.f)
+    return { ...Request.parse(value), outcome: 'pending', invokedAt: time, endedAt: Infinity };
   if (!PAY.is(call)) return null;
   return {
     ...call.input,
-    outcome: 'unknown',
+    outcome: 'pending',
     ...call.output,
     invokedAt: call.invokedAt,
     endedAt: call.endedAt,
@@ -68,11 +90,20 @@ export function paymentOf(call: Call | null): Payment | null {
 }
 
 /** How a call with this answer completes. */
-export function completionOf(outcome: Payment['outcome']): Outcome {
-  return outcome === 'settled' ? 'ok' : outcome === 'pending' || outcome === 'unknown' ? 'info' : 'fail';
+export function completionOf(outcome: Answer['outcome']): Outcome {
+  return outcome === 'settled' ? 'ok' : outcome === 'pending' || outcome === 'archived' ? 'info' : 'fail';
 }
 
-/** The site that decides about a transfer's id. */
-export function homeOf(id: string): string {
-  return id.split('.')[0] ?? '';
+/** The ids of the lab's payers. Visitors of the control room may use others. */
+export function idOf(site: string, deadlineMs: number, number: number): string {
+  return `${site}.${Math.ceil(deadlineMs / 1_000)}.lab-${number}`;
+}
+
+export function partsOf(id: string): {
+  readonly site: string;
+  readonly deadlineMs: number;
+  readonly isOurs: boolean;
+} {
+  const [site = '', seconds, rest = ''] = id.split('.');
+  return { site, deadlineMs: 1_000 * Number(seconds), isOurs: rest.startsWith('lab-') };
 }

@@ -1,273 +1,296 @@
 /**
- * The ledger's clients in a scenario. Rich accounts pay small amounts at every site. Poor accounts try to spend the
- * same money at all sites at once. Ids are repeated at any site, also with other content, and until they have an
- * outcome.
+ * The ledger's clients, in a scenario and in the control room. Honest payers pay at a fixed rate at every site, also
+ * while it does not answer. Cheats try to spend the same money at all sites and processes at once. Ids are repeated,
+ * also with other content, and some come after their deadline.
  */
-import {
-  jsonOrText,
-  LAB,
-  LimitExceededError,
-  oneOf,
-  poll,
-  ScenarioUnsupportedError,
-  shuffled,
-} from '../../plugin.ts';
-import type { Hold } from '../../plugin.ts';
+import { endOfLog, FAULT, jsonOrText, LAB, LimitExceededError, oneOf, poll, shuffled } from '../../plugin.ts';
+import type { Lab } from '../../plugin.ts';
+import type { LatticeCluster } from '../cluster/cluster.ts';
 import { Loops } from '../loops.ts';
-import { Ledger, TWO_SITES } from './sites.ts';
-import type { LedgerProcess, Report, Transfer } from './sites.ts';
-import { LEDGER, PAY, homeOf, completionOf } from './ops.ts';
-import type { Payment } from './ops.ts';
-import type { Context } from '../context.ts';
+import { UnstarvedClock } from '../unstarved-clock.ts';
+import { FaultWindows } from '../windows.ts';
+import { Gateway } from './gateway.ts';
+import { areApart } from './layout.ts';
+import { idOf, LEDGER, partsOf, Recorded, type Payment, type Transfer } from './ops.ts';
+import type { LedgerProcess, Report, Told } from './process.ts';
+import { Ledger } from './sites.ts';
 
-const RICH = ['rich1', 'rich2', 'rich3'];
-const POOR = ['poor1', 'poor2', 'poor3'];
-const ISSUED = Object.fromEntries([
-  ...RICH.map((name) => [name, 1e9] as const),
-  ...POOR.map((name) => [name, 1_000] as const),
-]);
-const EVERY_MS = { pay: 200, overspend: 400, repeat: 200, retry: 250, report: 250 };
-/** Short, so that one pending transfer does not hold up a client. */
-const WAIT_MS = 500;
-const ANSWER_WAIT_MS = 10_000;
-const RECOVERY_LIMIT_MS = 45_000;
-const AT_ONCE = 32;
-
-export function whyNoLedger({ cluster: { backend, nodes } }: Context): string | null {
-  const hasNodes = backend !== 'simulated' && nodes.length >= Object.values(TWO_SITES).flat().length;
-  return hasNodes ? null : 'the ledger needs four real nodes';
+export interface PayersOptions {
+  /** see `LedgerOptions` */
+  readonly program?: string | undefined;
+  /** all clients wait this many times as long; default 1 */
+  readonly slowdown?: number;
 }
 
+export const HONEST = ['Aurora', 'Bonfim', 'Cerrado', 'Serra'] as const;
+const CHEATS = ['Gil', 'Rita', 'Tom'];
+/** It has no money, and no client of the lab uses it. */
+export const SPARE = 'Zeca';
+const ISSUED = Object.fromEntries([
+  ...HONEST.map((name) => [name, 1e9] as const),
+  ...CHEATS.map((name) => [name, 1_000] as const),
+  [SPARE, 0],
+]);
+/** An entry costs four writes, and five nodes on two slow cores carry about sixty a second. */
+const EVERY_MS = { pay: 400, overspend: 1_600, repeat: 800, retry: 400, report: 1_000 };
+const STEADY_BATCH = 4;
+/** So short that a run of a minute has checkpoints, forgotten ids and an archive. */
+const [DEADLINE_MS, CHECKPOINT_EVERY] = [10_000, 400];
+/** Then a site gets no new payments: eight minutes' worth. */
+const OPEN_MAX = 5_000;
+/** Repeats are drawn from this many. */
+const SENT_KEPT = 2_000;
+const RECOVERY_LIMIT_MS = 45_000;
+const RECORDED_PER_LINE = 500;
+
 export class Payers {
-  readonly #context: Context;
-  readonly #ledger: Ledger;
+  readonly ledger: Ledger;
+  readonly gateways: readonly Gateway[];
+  /** the latest of each process that answers */
+  readonly reports = new Map<string, Report>();
+  readonly #lab: Lab;
   readonly #loops: Loops;
-  /** every transfer that was sent; an id may have several contents */
+  readonly #retries: Loops;
+  readonly #clock = new UnstarvedClock();
   readonly #sent: Transfer[] = [];
-  /** those without an outcome: where and when each was first sent */
-  readonly #pending = new Map<Transfer, { readonly site: string; readonly since: number }>();
-  /** the latest of each site */
-  readonly #reports = new Map<string, Report>();
   #ids = 0;
   #isRead = false;
 
-  private constructor(context: Context, ledger: Ledger) {
-    this.#context = context;
-    this.#ledger = ledger;
-    this.#loops = new Loops(context.time);
+  private constructor(lab: Lab, ledger: Ledger) {
+    [this.#lab, this.ledger] = [lab, ledger];
+    [this.#loops, this.#retries] = [new Loops(lab.time), new Loops(lab.time)];
+    this.gateways = [...Map.groupBy(ledger.processes, ({ site }) => site).values()].map(
+      (processes) => new Gateway(lab.history, processes as [LedgerProcess]),
+    );
+    const windows = new FaultWindows();
+    lab.history.listen((op) => {
+      this.#clock.add(op);
+      windows.add(op);
+      if (FAULT.is(op)) ledger.cut((a, b) => areApart(windows.all, a, b, Number.MAX_VALUE));
+    });
   }
 
-  /** @param program see `LedgerOptions`. @throws ScenarioUnsupportedError, NodeStartError */
-  static async start(context: Context, program?: string): Promise<Payers> {
-    const { cluster, history, signal } = context;
-    const why = whyNoLedger(context);
-    if (why !== null || cluster.backend === 'simulated') throw new ScenarioUnsupportedError(why ?? '');
-    context.progress('starting the ledger');
+  /** Resolves when every process has settled a payment. @throws NodeStartError, LimitExceededError */
+  static async start(lab: Lab, { program, slowdown = 1 }: PayersOptions = {}): Promise<Payers> {
+    const { history, signal } = lab;
+    const cluster = lab.cluster as LatticeCluster;
+    lab.progress('starting the ledger');
     const ledger = await Ledger.start({
       cluster,
-      sites: TWO_SITES,
       issued: ISSUED,
+      checkpointEvery: CHECKPOINT_EVERY,
       program,
       signal,
       died: ({ node, ...death }) => history.add(LAB.died.op(death, node)),
     });
-    history.add(LEDGER.genesis.op({ issued: Object.entries(ISSUED), witnesses: Object.entries(TWO_SITES) }));
-    const payers = new Payers(context, ledger);
-    payers.#begin();
+    history.add(
+      LEDGER.genesis.op({ issued: Object.entries(ISSUED), nodes: cluster.nodes.map(({ name }) => name) }),
+    );
+    const payers = new Payers(lab, ledger);
+    await payers.#warmUp().catch((error: unknown) => payers.close().then(() => Promise.reject(error)));
+    payers.#begin(slowdown);
     return payers;
   }
 
-  /** Kills the process of this node's site and starts it again, or runs a second one beside it for a while. */
-  async disturb(kind: 'kill' | 'clone', node: string, hold: Hold): Promise<void> {
-    const { history, progress } = this.#context;
-    const [site = 'north'] =
-      Object.entries(TWO_SITES).find(([, nodes]) => nodes.some((name) => name === node)) ?? [];
-    const from = history.now();
-    progress(`${kind} of the ledger at ${site}`);
-    const target = kind === 'clone' ? await this.#ledger.add(site) : this.#processOf(site);
-    await (kind === 'clone' ? target.start() : target.kill());
-    await hold();
-    await (kind === 'clone' ? this.#ledger.remove(target) : target.start());
-    // It cannot start while its nodes are down. The recovery waits for that.
-    const { time, signal } = this.#context;
-    await poll(() => this.#processOf(site).report(), {
-      everyMs: 100,
-      budgetMs: ANSWER_WAIT_MS,
-      time,
-      signal,
-    });
-    history.add(LEDGER.fault.op({ from, site, kind }));
+  /** Pays under a new id. */
+  async pay(
+    site: string,
+    content: Omit<Transfer, 'id'>,
+    purpose?: Payment['purpose'],
+    first?: LedgerProcess,
+  ): Promise<Told & Transfer> {
+    const transfer = this.#named(site, content);
+    const [told = { outcome: 'pending' }] = await this.#gatewayOf(transfer).pay([transfer], purpose, first);
+    return { ...transfer, ...told };
   }
 
-  /** Waits until the sites agree that all of them work, and all that was sent before the heal has an outcome. */
-  async recover(healedAt: number): Promise<void> {
-    const isLate = ([{ id }, { since }]: [Transfer, { since: number }]): boolean =>
-      since <= healedAt && !this.#isForked(id);
-    const isOver = async (): Promise<true | null> => {
-      const reports = await Promise.all(this.#ledger.processes.map((one) => this.#report(one)));
-      const isWell = reports.every((one) =>
-        one?.sites.every(({ name, frozen }) => !frozen || this.#isForked(name)),
-      );
-      return (isWell && ![...this.#pending].some(isLate)) || null;
-    };
-    const { time, signal } = this.#context;
-    if (await poll(isOver, { everyMs: 200, budgetMs: RECOVERY_LIMIT_MS, time, signal })) return;
-    const sites = Array.from(this.#reports, ([site, { status }]) => `${site}: ${status}`);
-    const seen = `pending: ${[...this.#pending].filter(isLate).length}; ${sites.join('; ')}`;
-    throw new LimitExceededError(
-      'every site of the ledger serves, and no earlier transfer is pending',
-      RECOVERY_LIMIT_MS,
-      seen,
+  async stop(target: LedgerProcess, state: 'killed' | 'frozen'): Promise<void> {
+    this.#lab.progress(`${target.name} is ${state}`);
+    this.#lab.history.add(LEDGER.process.op({ name: target.name, state }));
+    if (state === 'killed') await target.kill();
+    else if (target.pid !== null) process.kill(target.pid, 'SIGSTOP');
+  }
+
+  async resume(target: LedgerProcess): Promise<void> {
+    await target.start();
+    this.#lab.history.add(LEDGER.process.op({ name: target.name, state: 'started' }));
+  }
+
+  /** Waits until every process serves and reaches the other site, and all payments so far have their last answer. */
+  async recover(): Promise<void> {
+    const earlier = new Set(this.gateways.flatMap(({ open }) => open));
+    const late = (): number =>
+      this.gateways.flatMap(({ open }) => open.filter((one) => earlier.has(one))).length;
+    await this.#until(
+      'every process of the ledger serves, and no earlier payment is pending',
+      (reports) =>
+        late() === 0 &&
+        reports.every(({ status, sites }) => status === 'serving' && !sites.some(({ frozen }) => frozen)),
+      () => `pending: ${late()}; `,
     );
   }
 
-  /** Stops the clients. Each site then spends a whole balance, and is asked for every outcome and its balances. */
+  /** Stops the clients. Each site then spends a whole balance. */
   async finish(): Promise<void> {
     await this.#loops.stop();
-    this.#loops.every(EVERY_MS.retry, 0, () => this.#retry());
-    await this.recover(Infinity);
-    const { processes } = this.#ledger;
-    for (const [i, one] of processes.entries()) {
-      if (processes.some(({ site }) => this.#isForked(site))) break;
-      const [from = '', to = ''] = RICH.slice(i);
-      const amount = await this.#untilAgreed(from);
-      await this.#send(one, this.#draw(one, from, to, amount), ANSWER_WAIT_MS, 'whole-balance');
+    await this.recover();
+    for (const [i, { site }] of this.gateways.entries()) {
+      const [from = '', to = ''] = HONEST.slice(i);
+      const amount = (await this.#untilAgreed()).accounts.find(({ name }) => name === from)?.balance ?? 1;
+      void this.pay(site, { from, to, amount }, 'whole-balance');
+      await this.recover();
     }
-    await this.readLast(ANSWER_WAIT_MS);
+    await this.#untilAgreed();
+    await this.readLast();
   }
 
-  /** Also for a run that ends early. */
-  async readLast(waitMs = 0): Promise<void> {
+  /** Reads the balances, and every outcome in the exports and archives. Also for a run that ends early. */
+  async readLast(): Promise<void> {
     if (this.#isRead) return;
     this.#isRead = true;
-    await this.#loops.stop();
-    this.#context.progress('last reads of the ledger');
-    const { processes } = this.#ledger;
-    // If a site has stopped answering, a wait for each transfer would take hours.
-    const until = this.#context.history.now() + RECOVERY_LIMIT_MS;
-    for (let from = 0; from < this.#sent.length; from += AT_ONCE) {
-      this.#context.signal.throwIfAborted();
-      const ms = this.#context.history.now() < until || from + AT_ONCE >= this.#sent.length ? waitMs : 0;
-      const transfers = this.#sent.slice(from, from + AT_ONCE);
-      await Promise.all(
-        transfers.flatMap((transfer) => processes.map((one) => this.#send(one, transfer, ms, 'final'))),
-      );
-    }
-    await Promise.all(processes.map((one) => this.#report(one, true)));
+    const { history, progress } = this.#lab;
+    await this.#halt();
+    progress('last reads of the ledger');
+    await Promise.all(this.ledger.processes.map((one) => this.#report(one, true)));
+    const { exitCode, output } = await this.ledger.run(['find', ...(await this.ledger.export())]);
+    const recorded = output.split('\n').flatMap((line) => Recorded.safeParse(jsonOrText(line)).data ?? []);
+    for (let at = 0; at < recorded.length; at += RECORDED_PER_LINE)
+      history.add(LEDGER.recorded.op(recorded.slice(at, at + RECORDED_PER_LINE)));
+    history.add(LEDGER.audit.op({ problem: exitCode === 0 ? null : endOfLog(output) }));
   }
 
   async close(): Promise<void> {
-    await this.#loops.stop();
-    await this.#ledger.close();
+    await this.#halt();
+    await this.ledger.close();
   }
 
-  #begin(): void {
-    const { random } = this.#context;
-    const { processes } = this.#ledger;
-    const loops = this.#loops;
-    for (const site of Object.keys(TWO_SITES)) {
-      const atSite = async (work: (one: LedgerProcess) => Promise<unknown>): Promise<void> =>
-        void (await Promise.all(processes.filter((one) => one.site === site).map(work)));
-      loops.every(EVERY_MS.report, 0, () => atSite((one) => this.#report(one)));
-      loops.every(EVERY_MS.pay, 0, () =>
-        atSite((one) => {
-          const [from = '', to = ''] = shuffled(RICH, random);
-          return this.#send(one, this.#draw(one, from, to, 1 + Math.floor(random() * 10_000)));
-        }),
-      );
+  async #halt(): Promise<void> {
+    await Promise.all([this.#loops.stop(), this.#retries.stop()]);
+    for (const gateway of this.gateways) gateway.giveUp();
+  }
+
+  /** The first payments of a process are slow, which is no failure's pause. */
+  async #warmUp(): Promise<void> {
+    for (const gateway of this.gateways) this.#retries.every(EVERY_MS.retry, 0, async () => gateway.retry());
+    for (const turn of [1, 0]) {
+      for (const { site, processes } of this.gateways)
+        void this.pay(site, { from: HONEST[0], to: HONEST[1], amount: 100 }, undefined, processes[turn]);
+      await this.recover();
     }
-    loops.every(EVERY_MS.overspend, 100, () => this.#overspend());
-    loops.every(EVERY_MS.repeat, 300, () => this.#repeat());
-    loops.every(EVERY_MS.retry, 0, () => this.#retry());
   }
 
-  async #overspend(): Promise<void> {
-    const { random } = this.#context;
-    const [from = '', to = ''] = shuffled(POOR, random);
-    const tries = this.#ledger.processes.map((one) => {
-      const account = this.#reports.get(one.site)?.accounts.find(({ name }) => name === from);
-      const [balance, share] = [account?.balance ?? 0, account?.shares[one.site] ?? 0];
-      const amount = oneOf([balance, Math.ceil(0.6 * balance), share, share + 1], random);
-      return this.#send(one, this.#draw(one, from, to, Math.max(1, amount)));
-    });
-    await Promise.all(tries);
+  #begin(slowdown: number): void {
+    const { random } = this.#lab;
+    const every = (ms: number, turn: () => unknown): void =>
+      this.#loops.every(slowdown * ms, 0, async () => {
+        if (this.gateways.every(({ open }) => open.length < OPEN_MAX)) turn();
+      });
+    for (const gateway of this.gateways) {
+      this.#loops.every(slowdown * EVERY_MS.pay, 0, async () => {
+        if (gateway.open.length >= OPEN_MAX) return;
+        const batch = Array.from({ length: STEADY_BATCH }, () => {
+          const [from = '', to = ''] = shuffled(HONEST, random);
+          return this.#named(gateway.site, { from, to, amount: 100 + Math.floor(random() * 20_000) });
+        });
+        void gateway.pay(batch, 'steady');
+      });
+    }
+    for (const one of this.ledger.processes)
+      this.#loops.every(slowdown * EVERY_MS.report, 0, async () => void (await this.#report(one)));
+    every(EVERY_MS.overspend, () => this.#overspend());
+    every(EVERY_MS.repeat, () => this.#repeat());
   }
 
-  async #repeat(): Promise<void> {
-    const { random } = this.#context;
-    if (this.#sent.length === 0) return;
-    const earlier = oneOf(random() < 0.5 ? this.#sent : this.#sent.slice(-5), random);
-    const transfer = random() < 0.8 ? earlier : { ...earlier, amount: earlier.amount + 1 };
-    if (transfer !== earlier) this.#sent.push(transfer);
-    await this.#send(oneOf(this.#ledger.processes, random), transfer);
-  }
-
-  /** The oldest of each site, so that a site that is down does not hold up the others. */
-  async #retry(): Promise<void> {
-    const bySite = Map.groupBy(this.#pending, ([{ id }, { site }]) => `${site} ${homeOf(id)}`);
-    const oldest = [...bySite.values()].flatMap((pending) => pending.slice(0, AT_ONCE / 4));
-    await Promise.all(oldest.map(([transfer, { site }]) => this.#send(this.#processOf(site), transfer)));
-  }
-
-  /** @returns the account's balance, once the sites have applied the same transfers. @throws LimitExceededError */
-  async #untilAgreed(account: string): Promise<number> {
-    const balances = async (): Promise<readonly (number | undefined)[]> => {
-      const reports = await Promise.all(this.#ledger.processes.map((one) => this.#report(one)));
-      return reports.map((report) => report?.accounts.find(({ name }) => name === account)?.balance);
+  #named(site: string, content: Omit<Transfer, 'id'>): Transfer {
+    const isLate = CHEATS.includes(content.from) && this.#lab.random() < 0.2;
+    const transfer = {
+      id: idOf(site, Date.now() + (isLate ? -2_000 : DEADLINE_MS), (this.#ids += 1)),
+      ...content,
     };
-    const agreed = async (): Promise<number | null> => {
-      const [first, ...others] = await balances();
-      return others.every((other) => other === first) ? (first ?? null) : null;
-    };
-    const { time, signal } = this.#context;
-    const balance = await poll(agreed, { everyMs: 100, budgetMs: ANSWER_WAIT_MS, time, signal });
-    if (balance !== null) return balance;
-    const seen = `balances: ${(await balances()).map(String).join('; ')}`;
-    throw new LimitExceededError(`all sites report the same balance of ${account}`, ANSWER_WAIT_MS, seen);
-  }
-
-  #draw({ site }: LedgerProcess, from: string, to: string, amount: number): Transfer {
-    const transfer = { id: `${site}.${(this.#ids += 1)}`, from, to, amount };
-    this.#sent.push(transfer);
+    if (this.#sent.push(transfer) > SENT_KEPT) this.#sent.shift();
     return transfer;
   }
 
-  async #send(
-    at: LedgerProcess,
-    transfer: Transfer,
-    waitMs = WAIT_MS,
-    purpose?: Payment['purpose'],
-  ): Promise<void> {
-    const { history } = this.#context;
-    const { site } = at;
-    const call = history.invoke({ f: PAY.f, value: { site, ...transfer, purpose }, node: `ledger-${site}` });
-    const { outcome, receipt } = await at.pay(transfer, waitMs);
-    const entry = receipt && Number(Reflect.get(Object(jsonOrText(receipt.payload)), 'sequence'));
-    call.complete(completionOf(outcome), { outcome, entry });
-    if (completionOf(outcome) !== 'info') this.#pending.delete(transfer);
-    else if (!this.#pending.has(transfer)) this.#pending.set(transfer, { site, since: call.invokedAt });
+  #overspend(): void {
+    const { random } = this.#lab;
+    const [from = '', to = ''] = shuffled(CHEATS, random);
+    const preferred = this.gateways.map((gateway) => gateway.preferred);
+    for (const one of this.ledger.processes.filter(
+      (it) => random() < (preferred.includes(it) ? 0.6 : 0.25),
+    )) {
+      const account = this.reports.get(one.name)?.accounts.find(({ name }) => name === from);
+      const [balance, share] = [account?.balance ?? 0, account?.shares[one.site] ?? 0];
+      const amount = oneOf([balance, Math.ceil(0.6 * balance), share, share + 1], random);
+      void this.pay(one.site, { from, to, amount: Math.max(1, amount) }, undefined, one);
+    }
+  }
+
+  #repeat(): void {
+    const { random } = this.#lab;
+    if (this.#sent.length === 0) return;
+    const earlier = oneOf(this.#sent.slice(-oneOf([10, 200, SENT_KEPT], random)), random);
+    // Other content must not get ahead of an honest payment.
+    const gateway = this.#gatewayOf(earlier);
+    const mayDiffer = CHEATS.includes(earlier.from) || !gateway.open.includes(earlier);
+    const transfer = mayDiffer && random() < 0.3 ? { ...earlier, amount: earlier.amount + 1 } : earlier;
+    void gateway.pay([transfer], undefined, oneOf(gateway.processes, random));
+  }
+
+  /** @returns a report, once all processes have the same entries */
+  async #untilAgreed(): Promise<Report> {
+    const headsOf = ({ sites }: Report): string => sites.map(({ hash }) => hash).join();
+    const isAgreed = (reports: readonly Report[]): boolean => new Set(reports.map(headsOf)).size === 1;
+    return this.#until('all processes of the ledger have the same entries', isAgreed);
+  }
+
+  /** @throws LimitExceededError unless all processes give reports for which this holds */
+  async #until(
+    what: string,
+    holds: (reports: readonly Report[]) => boolean,
+    more = () => '',
+  ): Promise<Report> {
+    const { processes } = this.ledger;
+    const look = async (): Promise<Report | null> => {
+      const reports = (await Promise.all(processes.map((one) => this.#report(one)))).filter(
+        (one) => one !== null,
+      );
+      return reports.length === processes.length && holds(reports) ? (reports[0] ?? null) : null;
+    };
+    const { signal } = this.#lab;
+    const report = await poll(look, {
+      everyMs: 200,
+      budgetMs: RECOVERY_LIMIT_MS,
+      signal,
+      time: this.#clock.stopwatch(this.#lab),
+    });
+    if (report !== null) return report;
+    const seen = await Promise.all(processes.map(async (one) => `${one.name} ${await one.ask('/health')}`));
+    throw new LimitExceededError(what, RECOVERY_LIMIT_MS, more() + seen.join('; '));
   }
 
   async #report(at: LedgerProcess, isFinal?: true): Promise<Report | null> {
-    const report = await at.report();
-    if (report === null) return null;
-    const { site } = at;
-    if (at === this.#processOf(site)) this.#reports.set(site, report);
+    const { name } = at;
+    const [{ history }, report] = [this.#lab, await at.report()];
+    if (report === null) return (this.reports.delete(name), null);
+    this.reports.set(name, report);
     const accounts = report.accounts.map(
-      ({ name, balance, shares }) => [name, balance, Math.min(...Object.values(shares))] as const,
+      (one) => [one.name, one.balance, Math.min(...Object.values(one.shares))] as const,
     );
-    this.#context.history.add(LEDGER.balances.op({ site, status: report.status, accounts, isFinal }));
+    history.add(
+      LEDGER.balances.op({
+        process: name,
+        status: report.status,
+        accounts,
+        isConsistent: report.is_consistent,
+        isFinal,
+      }),
+    );
     return report;
   }
 
-  /** @param name of a site, or an id */
-  #isForked(name: string): boolean {
-    return this.#reports.get(homeOf(name))?.status === 'forked';
-  }
-
-  #processOf(site: string): LedgerProcess {
-    const found = this.#ledger.processes.find((one) => one.site === site);
-    if (found === undefined) throw new RangeError(`there is no site ${site}`);
-    return found;
+  #gatewayOf({ id }: Transfer): Gateway {
+    const gateway = this.gateways.find(({ site }) => site === partsOf(id).site);
+    if (gateway === undefined) throw new RangeError(`no site decides ${id}`);
+    return gateway;
   }
 }

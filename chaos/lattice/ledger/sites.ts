@@ -1,27 +1,15 @@
-/**
- * The ledger (ledger/README.md) on a cluster of real nodes: one process on this machine for each site. The lab knows it
- * only by its command line and its HTTP API. Each process talks only to its own nodes, so a cut between those nodes and
- * the others separates the sites.
- */
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, existsSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+/** The ledger (ledger/README.md) on a cluster of real nodes: its files, its commands, and its processes' links. */
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { z } from 'zod';
-import { freePorts } from '../cluster/processes/free-ports.ts';
-import { TcpProxy } from '../cluster/processes/proxy.ts';
-import {
-  allOrFirstError,
-  endOfLog,
-  makeScratchDirectory,
-  NodeStartError,
-  poll,
-  removeLabDirectory,
-} from '../../plugin.ts';
+import { allOrFirstError, makeScratchDirectory, NodeStartError, removeLabDirectory } from '../../plugin.ts';
 import type { Death } from '../../plugin.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
-import type { Payment } from './ops.ts';
+import { freePorts } from '../cluster/processes/free-ports.ts';
+import { TcpProxy } from '../cluster/processes/proxy.ts';
+import { layoutOf, type LedgerLayout, type Placed } from './layout.ts';
+import { LedgerProcess } from './process.ts';
 
 export interface LedgerOptions {
   readonly cluster: {
@@ -30,10 +18,10 @@ export interface LedgerOptions {
     /** `authority`: of the nodes' TLS certificate, PEM */
     readonly bank?: { readonly authority: string } | null;
   };
-  /** by site: the names of its nodes */
-  readonly sites: Readonly<Record<string, readonly string[]>>;
   /** by account: its centavos, which the sites share equally */
   readonly issued: Readonly<Record<string, number>>;
+  /** default: the ledger's own */
+  readonly checkpointEvery?: number;
   /** default: this checkout's ledger/main.ts */
   readonly program?: string | undefined;
   readonly signal?: AbortSignal;
@@ -41,64 +29,26 @@ export interface LedgerOptions {
   readonly died?: (death: Death) => void;
 }
 
-export type Transfer = Pick<Payment, 'id' | 'from' | 'to' | 'amount'>;
-
-export interface Answer {
-  readonly outcome: Payment['outcome'];
-  /** of a settled transfer; `payload` is JSON */
-  readonly receipt?: { readonly payload: string; readonly signature: string };
-}
-
-/** The answer of `GET /accounts`. */
-const Report = z.object({
-  status: z.string(),
-  sites: z.array(z.object({ name: z.string(), sequence: z.number(), frozen: z.boolean() })),
-  accounts: z.array(
-    z.object({
-      name: z.string(),
-      balance: z.number(),
-      shares: z.record(z.string(), z.number()),
-      in_transit: z.number(),
-    }),
-  ),
-});
-export type Report = z.infer<typeof Report>;
-
-const TransferAnswer = z.union([
-  z.object({
-    outcome: z.literal('settled'),
-    receipt: z.object({ payload: z.string(), signature: z.string() }),
-  }),
-  z
-    .object({ reason: z.enum(['no-funds', 'funds-unreachable']) })
-    .transform(({ reason }) => ({ outcome: reason })),
-  z.object({ outcome: z.literal('pending') }),
-  z.object({ title: z.literal('id-reused') }).transform(({ title }) => ({ outcome: title })),
-]);
-
-/** The sites of the lab's scenarios. Further nodes belong to neither. */
-export const TWO_SITES = { north: ['node1', 'node2'], south: ['node3', 'node4'] } as const;
-
 const PROGRAM = fileURLToPath(new URL('../../../ledger/main.ts', import.meta.url));
-const START = { everyMs: 50, budgetMs: 60_000 };
-const ANSWER_LIMIT_MS = 10_000;
 const OUTPUT_BYTES_MAX = 2 ** 30;
-const AUTHORITY_FILE = 'lattice-ca.pem';
+const SILENCE = { silence: 'both' } as const;
 
 export class Ledger {
-  /** has genesis.json, the keys, the token and the logs */
+  /** has a directory for each site and for the operator, and the logs */
   readonly directory = makeScratchDirectory('ledger');
-  /** one for each site in their order, and then the clones */
+  readonly layout: LedgerLayout;
+  /** in the order of the layout, and then those that were added */
   readonly processes: LedgerProcess[] = [];
   readonly #options: LedgerOptions;
-  /** by node. A restarted node may have another port, and a witness needs a fixed address. */
-  readonly #proxies = new Map<string, TcpProxy>();
+  /** A restarted node may have another port, and a cut must reach the processes too. */
+  readonly #links: { readonly from: string; readonly to: string; readonly proxy: TcpProxy }[] = [];
 
   private constructor(options: LedgerOptions) {
     this.#options = options;
+    this.layout = layoutOf(options.cluster.nodes.map(({ name }) => name));
   }
 
-  /** Resolves when every site serves. Cleans up if it fails. @throws NodeStartError, or the signal's reason */
+  /** Resolves when every process serves. Cleans up if it fails. @throws NodeStartError, or the signal's reason */
   static async start(options: LedgerOptions): Promise<Ledger> {
     const ledger = new Ledger(options);
     try {
@@ -110,41 +60,61 @@ export class Ledger {
     }
   }
 
-  /** A further process of a site, which does not run yet. */
-  async add(site: string): Promise<LedgerProcess> {
+  /** A further process, which does not run yet. */
+  async add(placed: Placed, nodes: readonly string[]): Promise<LedgerProcess> {
     const { program = PROGRAM, died } = this.#options;
+    const { name, site, home } = placed;
     const [port = 0] = await freePorts(1);
-    const args = [program, 'serve', '--dir', this.directory, '--site', site, '--port', String(port)];
-    const added = new LedgerProcess(site, port, this.directory, [...args, ...this.#latticeArgs(site)], died);
+    const urls = await Promise.all(nodes.map((node) => this.#link(home, node)));
+    const own = path.join(this.directory, site);
+    const args = [program, 'serve', '--dir', own, '--site', site, '--port', String(port), '--nodes', ...urls];
+    const added = new LedgerProcess({
+      ...placed,
+      port,
+      died,
+      args: [...args, ...this.#tokenArgs],
+      env: this.#env,
+      token: readFileSync(path.join(own, 'token'), 'utf8').trim(),
+      logFile: path.join(this.directory, `${name}.log`),
+    });
     this.processes.push(added);
     return added;
   }
 
-  async remove(clone: LedgerProcess): Promise<void> {
-    this.processes.splice(this.processes.indexOf(clone), 1);
-    await clone.kill();
+  /** Silences the links from each process to the nodes that its home is cut off from, and heals the others. */
+  cut(areApart: (a: string, b: string) => boolean): void {
+    for (const { from, to, proxy } of this.#links) proxy[areApart(from, to) ? 'impose' : 'lift'](SILENCE);
   }
 
-  /** The chains as the nodes of this site have them, for `audit`. @throws if those nodes do not answer */
-  async export(site: string): Promise<string> {
-    const { exitCode, output } = await this.run(['export', ...this.#latticeArgs(site)]);
-    if (exitCode !== 0) throw new Error(`the ledger cannot be exported: ${endOfLog(output)}`);
-    return output;
+  /** Writes an export of each site to a file. @returns the sources of an audit */
+  async export(): Promise<readonly string[]> {
+    const sources = Array.from(
+      Map.groupBy(this.processes, ({ site }) => site),
+      async ([site, processes]) => {
+        const [file, archive] = [
+          path.join(this.directory, `${site}.jsonl`),
+          path.join(this.directory, site, 'archive'),
+        ];
+        const answers = await Promise.all(processes.map((one) => one.ask('/export')));
+        writeFileSync(file, answers.find((text) => text.startsWith('{"payload"')) ?? '');
+        return existsSync(archive) ? [file, archive] : [file];
+      },
+    );
+    return (await Promise.all(sources)).flat();
   }
 
-  /** Runs a command of the ledger, such as `['receipt', '-']`. */
+  /** Runs a command of the ledger, such as `['receipt', '-']`. @param party whose directory it gets */
   run(
     words: readonly string[],
     input = '',
+    party = 'operator',
   ): Promise<{ readonly exitCode: number | null; readonly output: string }> {
     const { program = PROGRAM } = this.#options;
     return new Promise((resolve) => {
-      const args = [program, ...words, '--dir', this.directory];
-      const child = execFile(
-        process.execPath,
-        args,
-        { maxBuffer: OUTPUT_BYTES_MAX, env: environmentIn(this.directory) },
-        (_error, stdout, stderr) => resolve({ exitCode: child.exitCode, output: stdout + stderr }),
+      const args = [program, ...words, '--dir', path.join(this.directory, party)];
+      const options = { maxBuffer: OUTPUT_BYTES_MAX, env: this.#env };
+      const child = execFile(process.execPath, args, options, (error, stdout, stderr) =>
+        resolve({ exitCode: child.exitCode, output: error === null ? stdout : stdout + stderr }),
       );
       child.stdin?.on('error', () => undefined).end(input);
     });
@@ -153,143 +123,57 @@ export class Ledger {
   /** Idempotent. */
   async close(): Promise<void> {
     await Promise.all(this.processes.map((one) => one.kill()));
-    await Promise.all(Array.from(this.#proxies.values(), (proxy) => proxy.close()));
+    await Promise.all(this.#links.map(({ proxy }) => proxy.close()));
     removeLabDirectory(this.directory);
   }
 
   async #open(): Promise<void> {
-    const { cluster, sites, issued, signal } = this.#options;
+    const { cluster, issued, checkpointEvery, signal } = this.#options;
+    const { witnesses, processes } = this.layout;
+    writeFileSync(path.join(this.directory, 'lattice.token'), cluster.apiToken ?? '', { mode: 0o600 });
+    writeFileSync(path.join(this.directory, 'ca.pem'), cluster.bank?.authority ?? '');
+    const sites = Object.entries(witnesses).map(
+      ([site, nodes]) => `${site}=${nodes.map((one) => this.#node(one).url).join()}`,
+    );
     const accounts = Object.entries(issued).map((pair) => pair.join('='));
-    const { exitCode, output } = await this.run([
-      'init',
-      '--sites',
-      ...Object.keys(sites),
-      '--accounts',
-      ...accounts,
-    ]);
+    const words = ['init', '--sites', ...sites, '--accounts', ...accounts];
+    if (checkpointEvery !== undefined) words.push('--checkpoint-every', String(checkpointEvery));
+    const { exitCode, output } = await this.run([...words, ...this.#tokenArgs], '', '.');
     signal?.throwIfAborted();
     if (exitCode !== 0) throw new NodeStartError('the ledger', 'init failed', output);
-    writeFileSync(path.join(this.directory, 'lattice.token'), cluster.apiToken ?? '', { mode: 0o600 });
-    if (cluster.bank) writeFileSync(path.join(this.directory, AUTHORITY_FILE), cluster.bank.authority);
-    for (const node of cluster.nodes.filter(({ name }) => Object.values(sites).flat().includes(name))) {
-      const proxy = new TcpProxy(() => addressOf(node));
-      this.#proxies.set(node.name, proxy);
-      await proxy.listen();
-    }
-    for (const site of Object.keys(sites)) await this.add(site);
+    for (const placed of processes) await this.add(placed, witnesses[placed.site] ?? []);
     await allOrFirstError(this.processes.map((one) => one.start()));
     await allOrFirstError(this.processes.map((one) => one.untilServing(signal)));
   }
 
-  #latticeArgs(site: string): readonly string[] {
-    const { cluster, sites } = this.#options;
-    const scheme = cluster.bank ? 'https' : 'http';
-    const urls = (sites[site] ?? []).map((node) => `${scheme}://127.0.0.1:${this.#proxies.get(node)?.port}`);
-    const token = ['--lattice-token-file', path.join(this.directory, 'lattice.token')];
-    return ['--witness', ...urls, ...(cluster.apiToken === null ? [] : token)];
-  }
-}
-
-export class LedgerProcess {
-  readonly site: string;
-  readonly url: string;
-  /** the bearer token of its API */
-  readonly token: string;
-  readonly #args: readonly string[];
-  readonly #logFile: string;
-  readonly #died: LedgerOptions['died'];
-  #child: ChildProcess | null = null;
-
-  constructor(
-    site: string,
-    port: number,
-    directory: string,
-    args: readonly string[],
-    died: LedgerOptions['died'],
-  ) {
-    this.site = site;
-    this.url = `http://127.0.0.1:${port}`;
-    this.token = readFileSync(path.join(directory, 'token'), 'utf8').trim();
-    this.#args = args;
-    this.#logFile = path.join(directory, `${site}-${port}.log`);
-    this.#died = died;
-  }
-
-  /** null: it does not run */
-  get pid(): number | null {
-    return this.#child?.pid ?? null;
-  }
-
-  /** Resolves when the process exists. */
-  async start(): Promise<void> {
-    const log = openSync(this.#logFile, 'a');
-    // A terminal's Ctrl-C reaches only the lab, and the IPC channel ends the process if the lab dies.
-    const env = environmentIn(path.dirname(this.#logFile));
-    const child = spawn(process.execPath, this.#args, {
-      env,
-      detached: true,
-      stdio: ['ignore', log, log, 'ipc'],
+  /** @returns its URL */
+  async #link(from: string, to: string): Promise<string> {
+    const proxy = new TcpProxy(() => {
+      const { hostname: host, port } = new URL(this.#node(to).url);
+      return { host, port: Number(port) };
     });
-    closeSync(log);
-    this.#child = child.on('exit', (exitCode) => {
-      if (this.#child !== child) return;
-      this.#child = null;
-      this.#died?.({ node: `ledger-${this.site}`, exitCode, said: endOfLog(this.#log()) });
-    });
-    await once(child, 'spawn');
+    this.#links.push({ from, to, proxy });
+    return `${this.#options.cluster.bank ? 'https' : 'http'}://127.0.0.1:${await proxy.listen()}`;
   }
 
-  /** @throws NodeStartError, or the signal's reason */
-  async untilServing(signal?: AbortSignal): Promise<void> {
-    const state = async (): Promise<string | null> => {
-      if (this.#child === null) return 'it ended';
-      return (await this.report())?.status === 'serving' ? 'serving' : null;
+  #node(name: string): Pick<LatticeNode, 'url'> {
+    const node = this.#options.cluster.nodes.find((one) => one.name === name);
+    if (node === undefined) throw new RangeError(`there is no node ${name}`);
+    return node;
+  }
+
+  get #tokenArgs(): readonly string[] {
+    return ['--lattice-token-file', path.join(this.directory, 'lattice.token')];
+  }
+
+  get #env(): NodeJS.ProcessEnv {
+    const { bank } = this.#options.cluster;
+    // `init` fills the cache, which halves the start of each process.
+    const cache = { NODE_COMPILE_CACHE: path.join(this.directory, 'compiled') };
+    return {
+      ...process.env,
+      ...cache,
+      ...(bank && { NODE_EXTRA_CA_CERTS: path.join(this.directory, 'ca.pem') }),
     };
-    const seen = (await poll(state, { ...START, ...(signal && { signal }) })) ?? 'it does not serve';
-    if (seen !== 'serving') throw new NodeStartError(`ledger-${this.site}`, seen, this.#log());
   }
-
-  /** SIGKILL. Idempotent. */
-  async kill(): Promise<void> {
-    const child = this.#child;
-    this.#child = null;
-    if (child?.kill('SIGKILL') === true) await once(child, 'exit');
-  }
-
-  /** Never throws. @param waitMs how long the site may wait for the outcome before it answers `pending` */
-  async pay({ id, from, to, amount }: Transfer, waitMs: number): Promise<Answer> {
-    const answer = await this.#ask(
-      `/transfers?wait_ms=${waitMs}`,
-      waitMs,
-      JSON.stringify({ id, from, to, amount }),
-    );
-    return TransferAnswer.safeParse(answer).data ?? { outcome: 'unknown' };
-  }
-
-  /** @returns null if it does not answer, or is still reading the chains */
-  async report(): Promise<Report | null> {
-    return Report.safeParse(await this.#ask('/accounts', 0)).data ?? null;
-  }
-
-  async #ask(target: string, waitMs: number, body?: string): Promise<unknown> {
-    const headers = { Authorization: `Bearer ${this.token}`, 'Content-Type': 'application/json' };
-    const init = { headers, signal: AbortSignal.timeout(waitMs + ANSWER_LIMIT_MS) };
-    return fetch(this.url + target, body === undefined ? init : { ...init, method: 'POST', body })
-      .then((response) => response.json())
-      .catch(() => null);
-  }
-
-  #log(): string {
-    return readFileSync(this.#logFile, 'utf8');
-  }
-}
-
-function environmentIn(directory: string): NodeJS.ProcessEnv {
-  const file = path.join(directory, AUTHORITY_FILE);
-  return { ...process.env, ...(existsSync(file) && { NODE_EXTRA_CA_CERTS: file }) };
-}
-
-function addressOf(node: Pick<LatticeNode, 'url'>): { readonly host: string; readonly port: number } {
-  const { hostname: host, port } = new URL(node.url);
-  return { host, port: Number(port) };
 }

@@ -1,20 +1,17 @@
 /** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
-import { outcomeLane } from '../../plugin.ts';
+import { FAULT, outcomeLane, ScenarioUnsupportedError } from '../../plugin.ts';
 import type { Claims, Workload } from '../../plugin.ts';
-import { contextOf } from '../context.ts';
+import { contextOf, type Context } from '../context.ts';
 import { Claim } from '../settings.ts';
 import { keepWriting } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
-import { PAY } from './ops.ts';
-import { Payers, whyNoLedger } from './payers.ts';
-import { TWO_SITES } from './sites.ts';
+import { layoutOf, LEDGER_NODES_MIN } from './layout.ts';
+import { LEDGER, PAY } from './ops.ts';
+import { Pauses } from './pauses.ts';
+import { Payers } from './payers.ts';
 
-const ACTIONS = {
-  /** the ledger's process at the node's site is killed, and started again afterwards */
-  'kill-ledger': { fields: {} },
-  /** a second process of the node's site serves clients too */
-  'clone-ledger': { fields: {} },
-};
+/** Each stops the ledger's process beside the node, and lets it run again afterwards. */
+const ACTIONS = { 'kill-ledger': { fields: {} }, 'freeze-ledger': { fields: {} } };
 
 /** @param program default: this checkout's ledger */
 export function ledgerWorkload(program?: string): Workload {
@@ -27,18 +24,20 @@ export function ledgerWorkload(program?: string): Workload {
     open(lab, schedule) {
       const context = contextOf(lab, schedule);
       const isClaimed = [schedule, ...(schedule.chapters ?? [])].some(({ claims }) => 'ledger' in claims);
-      const witnesses: readonly string[] = isClaimed ? Object.values(TWO_SITES).flat() : [];
-      let payers: Payers | undefined;
+      const homes = isClaimed ? layoutOf(schedule.nodes).processes.map(({ home }) => home) : [];
+      let running: { readonly payers: Payers; readonly measure: () => void } | undefined;
       const begin = async ({ claims }: { readonly claims: Claims }): Promise<void> => {
         if (!('ledger' in claims)) return;
-        payers = await Payers.start(context, program);
+        const why = whyNoLedger(context);
+        if (why !== null) throw new ScenarioUnsupportedError(why);
+        const payers = await Payers.start(context, { program });
+        running = { payers, measure: measurePauses(context, payers) };
         await keepWriting(context, context.members);
       };
       const end = async (isWhole: boolean): Promise<void> => {
-        await (isWhole ? payers?.finish() : payers?.readLast());
-        // Its heartbeats would keep the roots from settling.
-        await payers?.close();
-        payers = undefined;
+        await (isWhole ? running?.payers.finish() : running?.payers.readLast());
+        await running?.payers.close();
+        running = undefined;
       };
       return {
         start: () => begin(schedule),
@@ -46,20 +45,66 @@ export function ledgerWorkload(program?: string): Workload {
         endChapter: () => end(true),
         action({ action, nodes }) {
           if (!Object.hasOwn(ACTIONS, action)) return null;
-          const kind = action === 'kill-ledger' ? 'kill' : 'clone';
-          const isPossible = nodes.every((node) => witnesses.includes(node));
+          const isPossible = nodes.every((node) => homes.includes(node));
           return {
             whyNot: isPossible
               ? whyNoLedger(context)
               : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
-            perform: async (hold) =>
-              void (await Promise.all(nodes.map(async (node) => payers?.disturb(kind, node, hold)))),
+            async perform(hold) {
+              const { payers } = running ?? {};
+              const targets =
+                payers?.ledger.processes.filter(({ options }) => nodes.includes(options.home)) ?? [];
+              for (const one of targets)
+                await payers?.stop(one, action === 'kill-ledger' ? 'killed' : 'frozen');
+              try {
+                await hold();
+              } finally {
+                await Promise.all(targets.map(async (one) => payers?.resume(one)));
+              }
+            },
           };
         },
-        recover: async (healedAt) => payers?.recover(healedAt),
+        async recover() {
+          await running?.payers.recover();
+          running?.measure();
+        },
         readFinal: end,
-        close: async () => payers?.close(),
+        close: async () => running?.payers.close(),
       };
     },
+  };
+}
+
+function whyNoLedger({ cluster: { backend, nodes } }: Context): string | null {
+  return backend !== 'simulated' && nodes.length >= LEDGER_NODES_MIN
+    ? null
+    : 'the ledger needs five real nodes';
+}
+
+/** @returns a function that ends a round: it records each site's longest pause since the round's first failure */
+function measurePauses({ history, measured }: Context, { gateways }: Payers): () => void {
+  const pauses = new Pauses();
+  let [from, failures] = [Infinity, [] as string[]];
+  history.listen((op) => {
+    pauses.add(op);
+    if (LEDGER.process.is(op) && op.value.state !== 'started')
+      failures.push(`${op.value.name} ${op.value.state}`);
+    else if (!FAULT.is(op) || op.value.phase !== 'begun') return;
+    else failures.push([op.value.label, ...(op.value.spec.isolated ?? op.value.nodes)].join(' '));
+    // A fault is recorded when it is in force, which may be after its first effect.
+    from = Math.min(from, op.time - 1_000);
+  });
+  return () => {
+    for (const { site } of failures.length > 0 ? gateways : []) {
+      const ms = pauses.longestMs(site, from, history.now());
+      measured({
+        what: `longest pause at ${site}: ${failures.join(', ')}`,
+        from,
+        ms,
+        budgetMs: null,
+        round: 0,
+      });
+    }
+    [from, failures] = [Infinity, []];
   };
 }

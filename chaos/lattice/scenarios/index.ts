@@ -4,7 +4,7 @@ import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from '../../plu
 import type { GateEntry, Scenario } from '../../plugin.ts';
 import { busyMachine } from './busy-machine.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
-import { ledgerRandom } from './ledger-random.ts';
+import { ledger, ledgerFailures, ledgerRandom } from './ledger.ts';
 import { liar } from './liar.ts';
 import { random } from './random.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
@@ -46,14 +46,19 @@ const CLUSTERS = {
 export const GATE: readonly GateEntry[] = [
   { scenario: shipped('swarm'), backend: 'simulated' },
   ...Object.entries(CLUSTERS).flatMap(([cluster, names]) =>
-    names.map((name) => ({ scenario: shipped(name), cluster, quick: QUICK.has(name) })),
+    names.map((name) => ({
+      scenario: name === ledger.name ? ledger : shipped(name),
+      cluster,
+      quick: QUICK.has(name),
+    })),
   ),
 ];
 
-/** The last five compute their steps, so they are written in TypeScript. */
+/** The last six compute their steps, so they are written in TypeScript. */
 const MORE = [
   ...['crowd', 'dns-gone', 'far-sites', 'ledger-power', 'rolling-restart'].map(shipped),
   busyMachine,
+  ledgerFailures,
   ledgerRandom,
   liar,
   random,

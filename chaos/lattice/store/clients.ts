@@ -19,9 +19,10 @@ const WATCH_EVERY_MS = 500;
 const WARM_UP = { tries: 50, budgetMs: 20_000, pauseMs: 50 };
 
 export class StoreClients {
+  /** A chapter may change that of the scripts and the generated operations. */
+  pace: Pace;
   readonly #modules: ClientModules;
   readonly #facts: UniqueFacts;
-  readonly #options: Pace;
   readonly #loops: Loops;
   readonly #stopping = new AbortController();
   /** by script */
@@ -30,10 +31,10 @@ export class StoreClients {
   readonly #watcher: Watcher;
   #runs = 0;
 
-  constructor(modules: ClientModules, facts: UniqueFacts, options: Pace) {
+  constructor(modules: ClientModules, facts: UniqueFacts, pace: Pace) {
     this.#modules = modules;
     this.#facts = facts;
-    this.#options = options;
+    this.pace = pace;
     this.#loops = new Loops(modules.time);
     this.#generator = new Generator(modules);
     this.#watcher = new Watcher(modules, this.#generator);
@@ -45,10 +46,14 @@ export class StoreClients {
    */
   async start(): Promise<void> {
     const { members } = this.#modules;
-    const { scriptEveryMs, operationEveryMs, bulk } = this.#options;
+    const { bulk } = this.pace;
     const scripts = Object.entries(SCRIPTS);
     this.#facts.start();
-    this.#loops.every(operationEveryMs, 0, async () => this.#generator.step());
+    this.#loops.every(
+      () => this.pace.operationEveryMs,
+      0,
+      async () => this.#generator.step(),
+    );
     const watch = (run: Session): Promise<void> => this.#watcher.turn(run);
     await Promise.all([
       ...scripts.map(([prefix, script]) => this.#warmUp(prefix, script)),
@@ -57,14 +62,18 @@ export class StoreClients {
 
     this.#loops.every(WATCH_EVERY_MS, 0, async () => void (await this.#run(WATCH_PREFIX, watch, false)));
     let turn = 0;
-    this.#loops.every(scriptEveryMs, 0, async () => {
-      const next = scripts[turn++ % scripts.length];
-      if (next === undefined || this.#running.has(next[0])) return;
-      const running = this.#run(...next, false);
-      this.#running.set(next[0], running);
-      // A run that has met a bug of the lab stays, so that `stop` throws its error.
-      running.then(() => this.#running.delete(next[0])).catch(() => undefined);
-    });
+    this.#loops.every(
+      () => this.pace.scriptEveryMs,
+      0,
+      async () => {
+        const next = scripts[turn++ % scripts.length];
+        if (next === undefined || this.#running.has(next[0])) return;
+        const running = this.#run(...next, false);
+        this.#running.set(next[0], running);
+        // A run that has met a bug of the lab stays, so that `stop` throws its error.
+        running.then(() => this.#running.delete(next[0])).catch(() => undefined);
+      },
+    );
     if (bulk === undefined) return;
     this.#loops.everyMember(members, bulk.everyMs, (member) => {
       const batch = (this.#runs += 1);

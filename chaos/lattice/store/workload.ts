@@ -61,6 +61,7 @@ export const storeWorkload: Workload = {
         const member = context.members.find(({ node }) => node.name === name);
         return (await member?.client.status().catch(() => null)) ?? null;
       },
+      beginChapter: ({ settings }) => void (clients.pace = Settings.parse(settings).clients),
       endChapter: () => compareRoots(context),
       stop: () => clients.stop(),
       async readFinal(isWhole) {

@@ -40,6 +40,5 @@ steps:
   - { force: first, mode: HTTP }
   - { intrude: first }
   - { kill-ledger: first }
-  - { clone-ledger: first }
 claims: { recovery: 3s, ledger: true, no-failed-writes: true }
 except: { availability: All nodes stop. }

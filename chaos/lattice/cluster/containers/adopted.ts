@@ -14,6 +14,7 @@ import {
   PROJECT_LABEL,
   SERVICE_LABEL,
 } from '../../../plugin.ts';
+import type { Death } from '../../../plugin.ts';
 import { LATTICE_SERVICE } from '../ports.ts';
 import { ContainerCluster } from './cluster.ts';
 
@@ -24,6 +25,7 @@ export interface ComposeClusterOptions {
    */
   readonly project: string | null;
   readonly runId: string;
+  readonly died: (death: Death) => void;
 }
 
 /** Prints the bearer token of a node's clients, or nothing. */
@@ -67,7 +69,7 @@ export async function adoptComposeCluster(options: ComposeClusterOptions): Promi
   const apiToken = token === '' ? null : token;
   const cluster = new AdoptedCluster(
     engine,
-    { runId: options.runId, nodes: found.length },
+    { runId: options.runId, died: options.died, nodes: found.length },
     apiToken,
     project,
   );

@@ -1,0 +1,138 @@
+/** One process of the ledger on this machine. The lab knows it only by its command line and its HTTP API. */
+import { spawn, type ChildProcess } from 'node:child_process';
+import { hash } from 'node:crypto';
+import { once } from 'node:events';
+import { closeSync, openSync, readFileSync } from 'node:fs';
+import { z } from 'zod';
+import { endOfLog, jsonOrText, NodeStartError, poll, type Death } from '../../plugin.ts';
+import type { Placed } from './layout.ts';
+import type { Answer, Transfer } from './ops.ts';
+
+export interface ProcessOptions extends Placed {
+  readonly port: number;
+  readonly token: string;
+  /** of Node */
+  readonly args: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+  readonly logFile: string;
+  readonly died?: ((death: Death) => void) | undefined;
+}
+
+/** `receipt`: of a final outcome */
+export type Told = Answer & { readonly receipt?: object };
+
+/** The answer of `GET /accounts`. */
+const Report = z.object({
+  status: z.string(),
+  is_consistent: z.boolean(),
+  sites: z.array(z.object({ name: z.string(), sequence: z.number(), hash: z.string(), frozen: z.boolean() })),
+  accounts: z.array(
+    z.object({ name: z.string(), balance: z.number(), shares: z.record(z.string(), z.number()) }),
+  ),
+});
+export type Report = z.infer<typeof Report>;
+
+const final = { final_at: z.string(), receipt: z.looseObject({ payload: z.string() }) };
+const Answers = z.object({
+  transfers: z.array(
+    z.union([
+      z.object({ outcome: z.literal('settled'), ...final }),
+      z.object({ reason: z.enum(['no-funds', 'funds-unreachable', 'expired']), ...final }),
+      z.object({ outcome: z.enum(['pending', 'id-reused', 'archived']) }),
+    ]),
+  ),
+});
+
+const START = { everyMs: 100, budgetMs: 60_000 };
+const ANSWER_LIMIT_MS = 5_000;
+
+export class LedgerProcess {
+  readonly name: string;
+  readonly site: string;
+  readonly url: string;
+  readonly options: ProcessOptions;
+  #child: ChildProcess | null = null;
+
+  constructor(options: ProcessOptions) {
+    [this.name, this.site, this.options] = [options.name, options.site, options];
+    this.url = `http://127.0.0.1:${options.port}`;
+  }
+
+  /** null: it does not run */
+  get pid(): number | null {
+    return this.#child?.pid ?? null;
+  }
+
+  get log(): string {
+    return readFileSync(this.options.logFile, 'utf8');
+  }
+
+  /** Resolves when the process exists. Thaws a frozen one. */
+  async start(): Promise<void> {
+    if (this.#child?.kill('SIGCONT') === true) return;
+    const { args, env, logFile, died } = this.options;
+    const log = openSync(logFile, 'a');
+    // A terminal's Ctrl-C reaches only the lab, and the IPC channel ends the process if the lab dies.
+    const child = spawn(process.execPath, args, { env, detached: true, stdio: ['ignore', log, log, 'ipc'] });
+    closeSync(log);
+    this.#child = child.on('exit', (exitCode) => {
+      if (this.#child !== child) return;
+      this.#child = null;
+      died?.({ node: this.name, exitCode, said: endOfLog(this.log) });
+    });
+    await once(child, 'spawn');
+  }
+
+  /** @throws NodeStartError, or the signal's reason */
+  async untilServing(signal?: AbortSignal): Promise<void> {
+    const state = async (): Promise<string | null> => {
+      if (this.#child === null) return 'it ended';
+      return (await this.report())?.status === 'serving' ? 'serving' : null;
+    };
+    const seen = (await poll(state, { ...START, ...(signal && { signal }) })) ?? 'it does not serve';
+    if (seen !== 'serving') throw new NodeStartError(this.name, seen, this.log);
+  }
+
+  /** SIGKILL. Idempotent. */
+  async kill(): Promise<void> {
+    const child = this.#child;
+    this.#child = null;
+    if (child?.kill('SIGKILL') === true) await once(child, 'exit');
+  }
+
+  /** Never throws: without an answer, all are pending. @param waitMs how long the site may wait for the outcomes */
+  async pay(transfers: readonly Transfer[], waitMs: number): Promise<readonly Told[]> {
+    const body = transfers.map(({ id, from, to, amount }) => ({ id, from, to, amount }));
+    const answer = Answers.safeParse(
+      jsonOrText(await this.ask(`/transfers?wait_ms=${waitMs}`, body, waitMs)),
+    ).data;
+    return (answer?.transfers ?? body.map(() => ({ outcome: 'pending' }) as const)).map((one) => {
+      if (!('receipt' in one)) return one;
+      const { receipt, final_at: finalAt } = one;
+      return {
+        outcome: 'reason' in one ? one.reason : one.outcome,
+        entry: Number(Reflect.get(Object(jsonOrText(receipt.payload)), 'sequence')),
+        hash: hash('sha256', receipt.payload).slice(0, 8),
+        finalMs: Date.parse(finalAt),
+        receipt,
+      };
+    });
+  }
+
+  /** @returns null if it does not answer, or has not started */
+  async report(): Promise<Report | null> {
+    return Report.safeParse(jsonOrText(await this.ask('/accounts'))).data ?? null;
+  }
+
+  /** @returns the text of the answer, whatever its status; '': there is none */
+  async ask(target: string, body?: object, waitMs = 0): Promise<string> {
+    const headers = { Authorization: `Bearer ${this.options.token}`, 'Content-Type': 'application/json' };
+    const init = { headers, signal: AbortSignal.timeout(waitMs + ANSWER_LIMIT_MS) };
+    return fetch(
+      this.url + target,
+      body === undefined ? init : { ...init, method: 'POST', body: JSON.stringify(body) },
+    )
+      .then((response) => response.text())
+      .catch(() => '');
+  }
+}

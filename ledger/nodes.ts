@@ -1,0 +1,101 @@
+/** The nodes that a process talks to. A URL is only an address: the chain names witnesses by peer id. */
+import { setTimeout as pause } from 'node:timers/promises';
+import { LatticeClient, LatticeError, type Json } from '../client/index.ts';
+
+export interface NodesOptions {
+  /** base URLs, each of one node */
+  readonly urls: readonly string[];
+  /** the lattice's API token */
+  readonly token?: string | undefined;
+}
+
+/** Every call names its node, and reads what that node has. So there is no session, and no second endpoint. */
+const CLIENT = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
+/** After this, or three times the usual wait, the next node is asked too. Earlier tries would add to an overload. */
+const HEDGE_MS_MIN = 250;
+
+export class Nodes {
+  readonly clients: readonly LatticeClient[];
+  readonly #options: NodesOptions;
+  /** by peer id, as last seen */
+  readonly #identified = new Map<string, LatticeClient>();
+  /** the one that answered last */
+  #preferred = 0;
+  #usualMs = 0;
+
+  constructor(options: NodesOptions) {
+    const { urls, token } = options;
+    this.#options = options;
+    this.clients = urls.map(
+      (endpoints) => new LatticeClient({ ...CLIENT, endpoints, ...(token && { token }) }),
+    );
+  }
+
+  /** @throws LatticeError if no URL leads to this node now */
+  async named(peerId: string): Promise<LatticeClient> {
+    const { urls, token } = this.#options;
+    const find = async (url: string, i: number): Promise<LatticeClient> => {
+      const client = this.clients[i];
+      if (client === undefined || (await peerIdAt(url, token)) !== peerId) throw new Error('another node');
+      return client;
+    };
+    const client = this.#identified.get(peerId) ?? (await Promise.any(urls.map(find)).catch(() => null));
+    if (client === null) throw new LatticeError(`The witness ${peerId} answers at none of the URLs.`, 0);
+    this.#identified.set(peerId, client);
+    return client;
+  }
+
+  /** Its URL has led to another node. */
+  forget(peerId: string): void {
+    this.#identified.delete(peerId);
+  }
+
+  /** Asks one node after the other, without waiting long for a slow one. @throws the first error if all fail */
+  async any<T>(ask: (client: LatticeClient) => Promise<T>): Promise<T> {
+    const [first, tries]: [number, Promise<{ at: number; answer: T; ms: number }>[]] = [this.#preferred, []];
+    for (const i of this.clients.keys()) {
+      const at = (first + i) % this.clients.length;
+      const askedAt = performance.now();
+      tries.push(
+        ask(this.clients[at] as LatticeClient).then((answer) => ({
+          at,
+          answer,
+          ms: performance.now() - askedAt,
+        })),
+      );
+      if (
+        await Promise.race([
+          Promise.any(tries).catch(() => null),
+          pause(Math.max(HEDGE_MS_MIN, 3 * this.#usualMs)),
+        ])
+      )
+        break;
+    }
+    const { at, answer, ms } = await Promise.any(tries).catch(({ errors }: AggregateError) =>
+      Promise.reject(errors[0]),
+    );
+    this.#preferred = at;
+    this.#usualMs += (ms - this.#usualMs) / 4;
+    return answer;
+  }
+
+  /** Resolves when this many nodes have the value on disk. @throws LatticeError */
+  async put(key: string, value: Json, copies: number): Promise<void> {
+    await this.any((client) => client.put(key, value, { w: copies, timeoutMs: CLIENT.callMs }));
+  }
+}
+
+/** @throws LatticeError */
+export async function peerIdAt(url: string, token?: string): Promise<string> {
+  const headers = token ? { Authorization: `Bearer ${token}` } : {};
+  const init = { headers, signal: AbortSignal.timeout(CLIENT.tryMs) };
+  const answer: unknown = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init)
+    .then((response) => response.json())
+    .catch(() => null);
+  const { peer_id: peerId, detail = 'No node answers.' } = Object(answer) as Record<
+    string,
+    string | undefined
+  >;
+  if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, 0);
+  return peerId;
+}

@@ -1,0 +1,232 @@
+/** The ledger's core in virtual time: processes, registers and published entries, with calls that are late or lost. */
+import assert from 'node:assert/strict';
+import { seeded } from '../../chaos/core/util/seeded.ts';
+import { beginnings, Book, decisionAt, type Snapshot } from '../../ledger/core/book.ts';
+import type { Register } from '../../ledger/core/proposer.ts';
+import { Order } from '../../ledger/core/schema.ts';
+import type { Entry, EntryBody, Genesis, Outcome, Transfer } from '../../ledger/core/schema.ts';
+import { Site, TICK_MS, type Effect, type Input } from '../../ledger/core/site.ts';
+import { oldestOf } from '../../ledger/core/state.ts';
+
+const EPOCH_MS = 1_800_000_000_000;
+export const WITNESSES = { north: ['n1', 'n2', 'n5'], south: ['n3', 'n4', 'n5'] };
+
+/** Ana and Bia each have 100 at each site. */
+export class World {
+  now = 0;
+  /** two for each site, in the order north, north, south, south */
+  readonly processes: Site[];
+  /** by site: every entry that a process has applied. Another one with the same sequence fails an assertion */
+  readonly chains = new Map<string, Entry[]>();
+  /** witnesses that do not answer */
+  readonly down = new Set<string>();
+  /** No site reads another's chain. */
+  isCut = false;
+  /** the share of calls that fail, before or after their effect */
+  loss = 0;
+  readonly random: () => number;
+  readonly genesis: Genesis;
+  /** by site and name */
+  readonly registers = new Map<string, { readonly register: Register; readonly version: string }>();
+  /** by site, then by sequence */
+  readonly published = new Map<string, Map<number, Entry>>();
+  readonly #checkpoints = new Map<string, Snapshot>();
+  #events: { readonly at: number; readonly run: () => void }[] = [];
+  #count = 0;
+
+  constructor({ seed = 1, checkpointEvery = 20_000, witnesses = WITNESSES } = {}) {
+    this.random = seeded(seed);
+    this.genesis = {
+      version: 2,
+      operator_key: 'o'.repeat(43),
+      checkpoint_every: checkpointEvery,
+      sites: Object.entries(witnesses).map(([name, own]) => ({
+        name,
+        public_key: keyOf(name),
+        witnesses: own,
+      })),
+      accounts: ['ana', 'bia'].map((name) => ({ name, shares: [100, 100] })),
+    };
+    this.processes = ['north', 'north', 'south', 'south'].map((site) => this.start(site));
+    this.run(1_000);
+  }
+
+  /** It lives while it is in `processes`. */
+  start(site: string): Site {
+    const seal = (body: EntryBody): Entry => {
+      const sealed = {
+        header: '',
+        signature: '',
+        operations: body.operations.map((one) => JSON.stringify(one)),
+      };
+      const hash = String((this.#count += 1)).padStart(64, '0');
+      return { ...body, root: '', count: body.operations.length, hash, sealed };
+    };
+    const { genesis, random } = this;
+    const process = new Site({ genesis, genesisHash: 'genesis', hasKey: () => true, seal, random }, site);
+    const tick = (): void => {
+      if (!this.processes.includes(process)) return;
+      this.step(process, { type: 'tick' });
+      this.#after(TICK_MS, tick);
+    };
+    this.#after(random() * TICK_MS, tick);
+    return process;
+  }
+
+  restart(at: number): void {
+    this.processes[at] = this.start(this.process(at).name);
+  }
+
+  process(at: number): Site {
+    return this.processes[at] ?? assert.fail(`there is no process ${at}`);
+  }
+
+  /** From Ana to Bia, under a new id. */
+  transfer(at: number, amount: number, secondsLeft = 30): Transfer {
+    const deadline = Math.ceil((EPOCH_MS + this.now) / 1_000) + secondsLeft;
+    return {
+      id: `${this.process(at).name}.${deadline}.${(this.#count += 1)}`,
+      from: 'ana',
+      to: 'bia',
+      amount,
+    };
+  }
+
+  submit(at: number, transfer: Transfer): Transfer {
+    if (this.process(at).hasStarted) this.step(this.process(at), { type: 'submit', transfers: [transfer] });
+    return transfer;
+  }
+
+  pay(at: number, amount: number, waitMs = 2_000): Outcome | undefined {
+    const { id } = this.submit(at, this.transfer(at, amount));
+    this.run(waitMs);
+    return this.outcomeAt(at, id);
+  }
+
+  order(at: number, action: object): void {
+    const { name: site, book } = this.process(at);
+    const order = Order.parse({ site, number: (book?.state.orders ?? 0) + 1, ...action });
+    this.step(this.process(at), { type: 'order', order: { order, signature: String((this.#count += 1)) } });
+  }
+
+  outcomeAt(at: number, id: string): Outcome | undefined {
+    const place = this.process(at).book?.placeOf(id);
+    return place && decisionAt(place.entry.sealed, place.index).outcome;
+  }
+
+  run(ms: number): void {
+    const until = this.now + ms;
+    for (let next; (next = this.#events[0]) !== undefined && next.at <= until;) {
+      this.#events.shift();
+      this.now = next.at;
+      next.run();
+    }
+    this.now = until;
+  }
+
+  step(process: Site, input: Input): void {
+    if (!this.processes.includes(process)) return;
+    for (const effect of process.step(input, this.now, Math.floor(EPOCH_MS + this.now)))
+      this.#perform(process, effect);
+  }
+
+  #perform(process: Site, effect: Effect): void {
+    const { name: site } = process;
+    switch (effect.type) {
+      case 'call': {
+        const { acceptor, write } = effect;
+        const key = `${site} ${acceptor}`;
+        const isLost = (): boolean =>
+          this.down.has(acceptor.split('/')[1] ?? '') || this.random() < this.loss;
+        const answer = (reading: Extract<Input, { type: 'answered' }>['reading']): void =>
+          this.#soon(() => this.step(process, { type: 'answered', acceptor, reading }));
+        return this.#soon(() => {
+          if (isLost()) return answer(null);
+          const isVote = write !== null && write.version === (this.registers.get(key)?.version ?? null);
+          if (isVote)
+            this.registers.set(key, { register: write.register, version: String((this.#count += 1)) });
+          const blank = { register: { promised: '', accepted: null }, version: null };
+          answer(isLost() ? null : { ...(this.registers.get(key) ?? blank), isVote });
+        });
+      }
+      case 'publish':
+        return this.#soon(() => {
+          const { sequence } = effect.entry;
+          const entry =
+            this.chains.get(site)?.[sequence - 1] ?? assert.fail('only final entries are published');
+          // A killed process may not get this far.
+          if (!this.processes.includes(process)) return;
+          this.published.set(
+            site,
+            (this.published.get(site) ?? new Map<number, Entry>()).set(sequence, entry),
+          );
+          this.#soon(() => this.step(process, { type: 'published', sequence }));
+        });
+      case 'read':
+        return this.#read(process, effect.site);
+      case 'advanced': {
+        if (effect.entry === null) return;
+        const chain = this.chains.get(site) ?? [];
+        this.chains.set(site, chain);
+        const { sequence, hash } = effect.entry;
+        return assert.equal(
+          (chain[sequence - 1] ??= effect.entry).hash,
+          hash,
+          `${site} has two final entries ${sequence}`,
+        );
+      }
+      case 'checkpoint': {
+        const { state } = effect.snapshot;
+        if (state.head.sequence <= (this.#checkpoints.get(site)?.state.head.sequence ?? 0)) return;
+        this.#checkpoints.set(site, effect.snapshot);
+        const stored = this.published.get(site);
+        for (const sequence of stored?.keys() ?? []) if (sequence < oldestOf(state)) stored?.delete(sequence);
+      }
+    }
+  }
+
+  #read(process: Site, site: string): void {
+    this.#soon(() => {
+      const head = process.books.get(site)?.state.head.sequence ?? 0;
+      const isHidden = this.isCut && site !== process.name;
+      const stored = isHidden ? [] : [...(this.published.get(site)?.values() ?? [])];
+      const entries = stored
+        .filter(({ sequence }) => sequence > head)
+        .toSorted((a, b) => a.sequence - b.sequence);
+      this.step(process, { type: 'read', site, entries });
+      const snapshot = this.#checkpoints.get(site);
+      if (snapshot === undefined || (entries[0]?.sequence ?? 0) <= head + 1) return;
+      const book = new Book(
+        this.genesis,
+        JSON.parse(JSON.stringify(snapshot)) as Snapshot,
+        site === process.name,
+      );
+      const remembered = this.chains.get(site)?.slice(oldestOf(book.state) - 1, book.state.head.sequence);
+      for (const entry of remembered ?? []) book.remember(entry);
+      this.step(process, { type: 'checkpoint', book });
+    });
+  }
+
+  /** Mostly a few milliseconds; under loss, sometimes as long as a frozen process sleeps. */
+  #soon(run: () => void): void {
+    this.#after(this.random() * (this.random() < this.loss ? 1_500 : 10), run);
+  }
+
+  #after(ms: number, run: () => void): void {
+    const at = this.now + ms;
+    this.#events.splice(this.#events.findLastIndex((one) => one.at <= at) + 1, 0, { at, run });
+  }
+}
+
+export function keyOf(name: string): string {
+  return name.padEnd(43, 'A');
+}
+
+/** The shares that follow from whole chains. @throws if an entry breaks the rules */
+export function replayed({ genesis, chains }: World): readonly Book[] {
+  return beginnings(genesis, 'genesis').map((snapshot) => {
+    const book = new Book(genesis, snapshot, true);
+    for (const entry of chains.get(snapshot.state.site) ?? []) assert.equal(book.apply(entry), null);
+    return book;
+  });
+}
