@@ -140,7 +140,7 @@ export const TRANSLATIONS: Translations = {
     'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
   'payers overspend and repeat ids under a sample of the single failures: both sites go on paying':
     'pagadores gastam além do saldo e repetem ids sob uma amostra das falhas isoladas: os dois sites seguem pagando',
-  'every single failure of a node, a lung, a ledger process or the link between the sites: both sites go on paying':
+  'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay':
     'cada falha isolada de um nó, de um pulmão, de um processo ou do enlace entre os sites: os dois seguem pagando',
   'the same payers under a cut, and a power loss of all nodes':
     'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
