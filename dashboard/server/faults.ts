@@ -219,7 +219,7 @@ function specOf(request: NodeRequest, cluster: RealCluster): FaultSpec {
     case 'kill':
       return { kind: 'kill', nodes: [request.node] };
     case 'freeze':
-      return { kind: 'freeze', nodes: [request.node], how: 'sigstop' };
+      return { kind: 'freeze', nodes: [request.node] };
   }
 }
 
