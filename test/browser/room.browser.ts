@@ -342,7 +342,8 @@ async function evidence(page: Page): Promise<string> {
   ]);
   const verify = (...more: string[]) =>
     spawnSync(process.execPath, [LAB, 'verify', file, ...more], { encoding: 'utf8' });
-  const file = await download.path();
+  const file = `${import.meta.dirname}/../../test-results/browser/evidence.tar.gz`;
+  await download.saveAs(file);
   const { status, stdout } = verify('--trust', /[0-9a-f]{64}/.exec(verify().stdout)?.[0] ?? '');
   assert.equal(status, 0, stdout);
   return stdout;
