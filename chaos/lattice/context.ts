@@ -4,12 +4,13 @@ import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
 import { Serial } from '../plugin.ts';
 import type { Lab, Schedule } from '../plugin.ts';
-import { sampleCpu } from './cpu-sampler.ts';
+import { sampleCpu, type LocalProcess } from './cpu-sampler.ts';
 import { UnstarvedClock } from './unstarved-clock.ts';
 import { Reachability } from './reachability.ts';
 import type { Member, OtherCaller } from './member.ts';
 import { OBSERVED } from './observations.ts';
 import { Observer } from './observer.ts';
+import { Pacer } from './pacer.ts';
 import { callersOf } from './requests/callers.ts';
 import { Settings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
@@ -25,6 +26,9 @@ export interface Context extends Lab {
   readonly reachability: Reachability;
   /** for every wait with a time limit */
   readonly clock: UnstarvedClock;
+  readonly pacer: Pacer;
+  /** other processes under test, whose processor time counts like a node's */
+  readonly sampled: Set<LocalProcess>;
   readonly stopSampling: () => Promise<void>;
   /** one at a time, because nodes relay each other's writes */
   readonly captures: Serial;
@@ -67,15 +71,19 @@ function open(lab: Lab, { settings, seed }: Schedule): Context {
   lab.history.listen((op) => reachability.add(op));
   const clock = new UnstarvedClock();
   lab.history.listen((op) => clock.add(op));
-  const modules = { ...lab, cluster, members, otherCallers, recorder: new Recorder(lab.history) };
+  const pacer = new Pacer(clients);
+  lab.history.listen((op) => pacer.add(op));
+  const sampled = new Set<LocalProcess>();
+  const modules = { ...lab, cluster, members, otherCallers, pacer, recorder: new Recorder(lab.history) };
   return {
     ...modules,
     reachability,
     clock,
-    stopSampling: sampleCpu(lab, cluster),
+    sampled,
+    stopSampling: sampleCpu(lab, cluster, () => sampled),
     observer,
     captures: new Serial(),
-    facts: new UniqueFacts(modules, clients.facts),
+    facts: new UniqueFacts(modules),
   };
 }
 

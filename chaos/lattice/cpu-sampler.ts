@@ -2,18 +2,32 @@
 import type { Lab } from '../plugin.ts';
 import type { LatticeCluster } from './cluster/cluster.ts';
 import { localCpuTimes } from './cluster/cpu-times.ts';
-import type { CpuTimes } from './cluster/cpu-times.ts';
+import type { ClusterCpuTimes, CpuTimes } from './cluster/cpu-times.ts';
 import { OBSERVED } from './observations.ts';
 
 /** Well below the shortest limit. A sample costs about a millisecond of processor time. */
 const EVERY_MS = 250;
 
-/** Does nothing with simulated nodes. @returns how to stop it */
-export function sampleCpu(lab: Lab, cluster: LatticeCluster): () => Promise<void> {
+export interface LocalProcess {
+  readonly name: string;
+  /** null: it does not run */
+  readonly pid: number | null;
+}
+
+/** Does nothing with simulated nodes. @param others are sampled like nodes. @returns how to stop it */
+export function sampleCpu(
+  lab: Lab,
+  cluster: LatticeCluster,
+  others: () => Iterable<LocalProcess>,
+): () => Promise<void> {
   const { history, time } = lab;
   const stopping = new AbortController();
   const read = async () => ({
-    machine: (await cluster.cpuTimes?.().catch(() => null)) ?? null,
+    machine:
+      (await cluster.cpuTimes?.().then(
+        (all) => including(all, others()),
+        () => null,
+      )) ?? null,
     own: localCpuTimes(process.pid),
     at: history.now(),
   });
@@ -43,6 +57,15 @@ export function sampleCpu(lab: Lab, cluster: LatticeCluster): () => Promise<void
     stopping.abort();
     return looping;
   };
+}
+
+function including({ cores, nodes }: ClusterCpuTimes, others: Iterable<LocalProcess>): ClusterCpuTimes {
+  const all = new Map(nodes);
+  for (const { name, pid } of others) {
+    const times = pid === null ? null : localCpuTimes(pid);
+    if (times !== null) all.set(name, times);
+  }
+  return { cores, nodes: all };
 }
 
 /** A process counts from its first sample on. */

@@ -1,6 +1,7 @@
 /** The loops in which clients keep sending requests, and what those clients work with. */
 import type { History, Time } from '../plugin.ts';
 import type { Member, OtherCaller } from './member.ts';
+import type { Pacer } from './pacer.ts';
 import type { Recorder } from './store/recorder.ts';
 
 export interface ClientModules {
@@ -8,6 +9,7 @@ export interface ClientModules {
   readonly otherCallers: readonly OtherCaller[];
   readonly history: History;
   readonly recorder: Recorder;
+  readonly pacer: Pacer;
   readonly time: Time;
   /** 0 ≤ x < 1, from the run's seed */
   readonly random: () => number;
@@ -32,9 +34,13 @@ export class Loops {
   }
 
   /** Starts one loop per member, staggered evenly over `everyMs`. A member that is not running skips its turn. */
-  everyMember(members: readonly Member[], everyMs: number, turn: (member: Member) => Promise<unknown>): void {
+  everyMember(
+    members: readonly Member[],
+    everyMs: () => number,
+    turn: (member: Member) => Promise<unknown>,
+  ): void {
     members.forEach((member, i) =>
-      this.every(everyMs, (i / members.length) * everyMs, async () => {
+      this.every(everyMs, (i / members.length) * everyMs(), async () => {
         if (member.node.state === 'running') await turn(member);
       }),
     );

@@ -7,7 +7,7 @@ const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).rea
 
 /** The clients' pace. By default five nodes get about 20 writes a second: a third of what two slow cores carry. */
 const Pace = z.strictObject({
-  /** on every node */
+  /** on every node; the time between two reads of a key is the error of short visibility times */
   facts: pace.default({ writeEveryMs: 600, readEveryMs: 40 }),
   /** between the starts of two scripts, in the whole cluster */
   scriptEveryMs: everyMs.default(800),

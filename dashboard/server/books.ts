@@ -1,7 +1,7 @@
 /** Reads a session's history as it is written, and tells the page what the payers experience and the checkers find. */
 import { Calls, CheckerSet, type Lab, type Op } from '../../chaos/plugin.ts';
 import { LEDGER_CHECKERS } from '../../chaos/lattice/ledger/checkers.ts';
-import { sidesOf } from '../../chaos/lattice/ledger/layout.ts';
+import { layoutOf, sidesOf, type LedgerLayout } from '../../chaos/lattice/ledger/layout.ts';
 import { partsOf, paymentOf, type Payment } from '../../chaos/lattice/ledger/ops.ts';
 import { Pauses } from '../../chaos/lattice/ledger/pauses.ts';
 import type { Payers } from '../../chaos/lattice/ledger/payers.ts';
@@ -26,6 +26,7 @@ export class Books {
   readonly #calls = new Calls();
   readonly #pauses = new Pauses();
   readonly #checkers: CheckerSet;
+  readonly #witnesses: LedgerLayout['witnesses'];
   readonly #flows = new Map<string, Flow>();
   /** steady payments without an outcome that are not late yet, by id */
   readonly #open = new Map<string, Payment>();
@@ -35,10 +36,9 @@ export class Books {
 
   constructor(lab: Lab, longestMs: Map<string, number>, apply: (event: RoomEvent) => void) {
     [this.#lab, this.#longestMs, this.#apply] = [lab, longestMs, apply];
-    this.#checkers = new CheckerSet(
-      LEDGER_CHECKERS,
-      lab.cluster.nodes.map(({ name }) => name),
-    );
+    const nodes = lab.cluster.nodes.map(({ name }) => name);
+    this.#checkers = new CheckerSet(LEDGER_CHECKERS, nodes);
+    this.#witnesses = layoutOf(nodes).witnesses;
     lab.history.listen((op) => this.#add(op));
   }
 
@@ -116,8 +116,7 @@ export class Books {
   }
 
   #count(id: string, outcome: 'acknowledged' | 'failed'): void {
-    const { nodes } = this.#lab.cluster;
-    const node = nodes[partsOf(id).site === 'north' ? 0 : 2]?.name ?? '';
+    const [node = ''] = this.#witnesses[partsOf(id).site] ?? [];
     this.#apply({ type: 'write', at: Date.now(), node, outcome });
   }
 }

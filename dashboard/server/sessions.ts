@@ -87,7 +87,7 @@ export class Sessions {
     const ended = new AbortController();
     let [payers, genesis]: [Payers | undefined, string] = [undefined, ''];
     const open = (lab: Lab): Clients => {
-      const stopSampling = sampleCpu(lab, cluster);
+      const stopSampling = sampleCpu(lab, cluster, () => payers?.ledger.processes ?? []);
       listeners.opening(lab);
       return {
         start: async () =>

@@ -504,6 +504,13 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'money-kept',
   },
   {
+    name: 'the ledger needs all its witnesses',
+    promise: null,
+    edits: [{ point: 'ledger-quorum', code: () => 'return witnesses;' }],
+    scenario: 'ledger',
+    caughtBy: 'payments-go-on',
+  },
+  {
     name: 'the ledger fences no rival',
     promise: null,
     edits: [{ point: 'ledger-fencing', code: () => 'return false;' }],

@@ -31,6 +31,7 @@ export function ledgerWorkload(program?: string): Workload {
         const why = whyNoLedger(context);
         if (why !== null) throw new ScenarioUnsupportedError(why);
         const payers = await Payers.start(context, { program });
+        for (const one of payers.ledger.processes) context.sampled.add(one);
         running = { payers, measure: measurePauses(context, payers) };
         await keepWriting(context, context.members);
       };

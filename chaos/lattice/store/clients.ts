@@ -4,7 +4,6 @@
  * misses its own turns, so the load falls when the machine is slow.
  */
 import { allOrFirstError } from '../../plugin.ts';
-import type { Pace } from '../settings.ts';
 import { Generator } from './generator.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
@@ -19,8 +18,6 @@ const WATCH_EVERY_MS = 500;
 const WARM_UP = { tries: 50, budgetMs: 20_000, pauseMs: 50 };
 
 export class StoreClients {
-  /** A chapter may change that of the scripts and the generated operations. */
-  pace: Pace;
   readonly #modules: ClientModules;
   readonly #facts: UniqueFacts;
   readonly #loops: Loops;
@@ -31,10 +28,9 @@ export class StoreClients {
   readonly #watcher: Watcher;
   #runs = 0;
 
-  constructor(modules: ClientModules, facts: UniqueFacts, pace: Pace) {
+  constructor(modules: ClientModules, facts: UniqueFacts) {
     this.#modules = modules;
     this.#facts = facts;
-    this.pace = pace;
     this.#loops = new Loops(modules.time);
     this.#generator = new Generator(modules);
     this.#watcher = new Watcher(modules, this.#generator);
@@ -45,12 +41,12 @@ export class StoreClients {
    * If a script never does, the run goes on, and its checker says what is missing.
    */
   async start(): Promise<void> {
-    const { members } = this.#modules;
-    const { bulk } = this.pace;
+    const { members, pacer } = this.#modules;
+    const { bulk } = pacer.pace;
     const scripts = Object.entries(SCRIPTS);
     this.#facts.start();
     this.#loops.every(
-      () => this.pace.operationEveryMs,
+      pacer.interval((pace) => pace.operationEveryMs),
       0,
       async () => this.#generator.step(),
     );
@@ -63,7 +59,7 @@ export class StoreClients {
     this.#loops.every(WATCH_EVERY_MS, 0, async () => void (await this.#run(WATCH_PREFIX, watch, false)));
     let turn = 0;
     this.#loops.every(
-      () => this.pace.scriptEveryMs,
+      pacer.interval((pace) => pace.scriptEveryMs),
       0,
       async () => {
         const next = scripts[turn++ % scripts.length];
@@ -75,11 +71,15 @@ export class StoreClients {
       },
     );
     if (bulk === undefined) return;
-    this.#loops.everyMember(members, bulk.everyMs, (member) => {
-      const batch = (this.#runs += 1);
-      const keys = Array.from({ length: bulk.size }, (_, i) => `bulk/${batch}/${i}`);
-      return this.#modules.recorder.batch(member, keys);
-    });
+    this.#loops.everyMember(
+      members,
+      pacer.interval(() => bulk.everyMs),
+      (member) => {
+        const batch = (this.#runs += 1);
+        const keys = Array.from({ length: bulk.size }, (_, i) => `bulk/${batch}/${i}`);
+        return this.#modules.recorder.batch(member, keys);
+      },
+    );
   }
 
   /** Resolves when every operation has its outcome. */

@@ -13,13 +13,6 @@ import type { WriteOptions } from './recorder.ts';
 import type { ClientModules } from '../loops.ts';
 import { OBSERVED } from '../observations.ts';
 
-export interface UniqueFactsOptions {
-  /** between two writes to one node; a message costs each node 2–4 ms of CPU, which adds up on a small machine */
-  readonly writeEveryMs: number;
-  /** between two reads of one key on one node: the measurement error of short visibility times */
-  readonly readEveryMs: number;
-}
-
 /** An acknowledged write, and when it first became readable on each node. */
 export interface Fact {
   readonly key: string;
@@ -46,7 +39,6 @@ const LISTED_MIN = 12;
 
 export class UniqueFacts {
   readonly #modules: ClientModules;
-  readonly #options: UniqueFactsOptions;
   readonly #factsByWriter = new Map<string, GrowingFact[]>();
   readonly #loops: Loops;
   /** by node: when a fault last destroyed its state */
@@ -59,9 +51,8 @@ export class UniqueFacts {
   #isWatching = false;
   #watchers: readonly Promise<void>[] = [];
 
-  constructor(modules: ClientModules, options: UniqueFactsOptions) {
+  constructor(modules: ClientModules) {
     this.#modules = modules;
-    this.#options = options;
     this.#loops = new Loops(modules.time);
     for (const { node } of modules.members) this.#factsByWriter.set(node.name, []);
     modules.history.listen((op) => {
@@ -80,8 +71,8 @@ export class UniqueFacts {
   }
 
   start(): void {
-    const { members } = this.#modules;
-    const { writeEveryMs } = this.#options;
+    const { members, pacer } = this.#modules;
+    const writeEveryMs = pacer.interval((pace) => pace.facts.writeEveryMs);
     this.#loops.everyMember(members, writeEveryMs, (member) => this.writeOne(member));
     this.#loops.everyMember(members, writeEveryMs, (member) => this.#readAgain(member));
     if (this.#isWatching) return;
@@ -151,7 +142,7 @@ export class UniqueFacts {
       if (readable.length > 0) continue;
       this.#noteLag(node.name);
       if (node.state === 'running' && this.#mayBeLost(facts[next])) next += 1;
-      else await time.wait(Math.max(this.#options.readEveryMs, backoffMs));
+      else await time.wait(Math.max(this.#modules.pacer.pace.facts.readEveryMs, backoffMs));
     }
   }
 

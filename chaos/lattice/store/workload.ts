@@ -51,7 +51,7 @@ export const storeWorkload: Workload = {
   },
   open(lab, schedule) {
     const context = contextOf(lab, schedule);
-    const clients = new StoreClients(context, context.facts, Settings.parse(schedule.settings).clients);
+    const clients = new StoreClients(context, context.facts);
     return {
       async start() {
         await reachSteadyState(context);
@@ -61,7 +61,7 @@ export const storeWorkload: Workload = {
         const member = context.members.find(({ node }) => node.name === name);
         return (await member?.client.status().catch(() => null)) ?? null;
       },
-      beginChapter: ({ settings }) => void (clients.pace = Settings.parse(settings).clients),
+      beginChapter: ({ settings }) => void (context.pacer.pace = Settings.parse(settings).clients),
       endChapter: () => compareRoots(context),
       stop: () => clients.stop(),
       async readFinal(isWhole) {
