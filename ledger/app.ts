@@ -1,5 +1,7 @@
 /** The HTTP API of a site. README.md describes it. Failures are problems as in RFC 9457. */
 import { hash, timingSafeEqual } from 'node:crypto';
+import { createServer, type Server } from 'node:http';
+import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
@@ -33,6 +35,8 @@ const PROBLEMS = {
 
 /** A site remembers each id until its deadline. Pix allows a payment 40 s. */
 const DEADLINE_MS_MAX = 60_000;
+/** Each holds one waiting request at most. Of those that have shown no token, the oldest makes room for a new one. */
+const CONNECTIONS_MAX = { all: 3_072, anonymous: 1_024 };
 const Batch = z.array(Transfer).min(1).max(1_000);
 const Query = z.strictObject({ wait_ms: z.coerce.number().int().min(0).max(30_000).default(5_000) });
 
@@ -46,16 +50,13 @@ class Problem extends Error {
 }
 
 /** @param token the bearer token of all calls except `/health` */
-export function ledgerApp(
-  service: Service,
-  token: string,
-  failed: (error: unknown) => void,
-): express.Express {
+export function ledgerServer(service: Service, token: string, failed: (error: unknown) => void): Server {
   const { site } = service;
   const expected = hash('sha256', `Bearer ${token}`, 'buffer');
   const [json, metrics] = [express.json({ limit: '512kb' }), metricsOf(service)];
   const books = (): readonly Book[] => [...site.books.values()];
   const app = express().disable('x-powered-by').disable('etag');
+  const anonymous = new Set<Socket>();
 
   app.get('/health', (_request, response) => {
     const { status } = service;
@@ -63,8 +64,10 @@ export function ledgerApp(
   });
 
   app.use((request, response, next) => {
-    if (timingSafeEqual(hash('sha256', request.headers.authorization ?? '', 'buffer'), expected))
+    if (timingSafeEqual(hash('sha256', request.headers.authorization ?? '', 'buffer'), expected)) {
+      anonymous.delete(request.socket);
       return next();
+    }
     response.set('WWW-Authenticate', 'Bearer');
     throw new Problem('unauthorized', 'Send the token of the ledger.');
   });
@@ -127,7 +130,14 @@ export function ledgerApp(
     response.status(status).type('application/problem+json');
     response.json({ type: `urn:aethel:ledger:${title}`, title, status, detail });
   });
-  return app;
+
+  const server = createServer(app).on('connection', (socket) => {
+    anonymous.add(socket.on('close', () => anonymous.delete(socket)));
+    const [oldest = socket] = anonymous;
+    if (anonymous.size > CONNECTIONS_MAX.anonymous) anonymous.delete(oldest.destroy());
+  });
+  server.maxConnections = CONNECTIONS_MAX.all;
+  return server;
 }
 
 async function decide(service: Service, transfers: readonly Transfer[], waitMs: number) {
@@ -193,7 +203,9 @@ async function obey(service: Service, signed: SignedOrder, waitMs: number): Prom
     const { witnesses, public_key: key } = order;
     if (!service.hasKey(key)) refuse('this process has no file with the new key');
     if (witnesses.length - (await service.countUnknown(witnesses)) < quorumOf(witnesses.length))
-      refuse('this process reaches too few of the new witnesses; see its --nodes');
+      refuse('this process reaches too few of the witnesses; see its --nodes');
+    const added = witnesses.filter((one) => site.book?.state.witnesses.includes(one) !== true);
+    if ((await service.countUnknown(added)) > 0) refuse('a new witness answers at none of its --nodes');
   }
   if (order.type === 'issue' && !hasAccount(service, order.account))
     refuse(`there is no account ${order.account}`);

@@ -67,9 +67,10 @@ it.each<[string, readonly (readonly Operation[])[]]>([
   ]);
 });
 
-it('accepts a credit without its grant only if the export of the donor is older', () => {
+it('never accepts a credit without its grant, and asks for a newer export if that may have it', () => {
   expect(audited(NORTH).violations).toEqual(['grant 1 of south to north was credited, but never made']);
-  expect(audited(NORTH, { time: TIME }).accounts.map(({ balance }) => balance)).toEqual([55, 350]);
+  expect(audited(NORTH, { time: TIME })).toMatchObject({ violations: [], outdated: ['south'] });
+  expect(audited([...NORTH, ...SOUTH], { time: TIME }).outdated).toEqual([]);
 });
 
 it.each<[string, readonly Entry[]]>([
@@ -120,6 +121,23 @@ it('takes a receipt only from the site that decides its id, and not a proposal f
     { ...good, operation: JSON.stringify(paid('1', 9)) },
   ];
   expect(forged.map((one) => keys.openReceipt(one))).toEqual(forged.map(() => null));
+});
+
+it('takes no checkpoint from a key that it knows to be replaced', () => {
+  const order = { type: 'configure', site: 'north', number: 1, witnesses: ['a', 'b', 'c'] };
+  const authority = keys.signOrder({ ...order, public_key: publicKeyOf(PRIVATE.stranger) }, PRIVATE.operator);
+  const byOld = { payload: '"old"', signature: keys.sign('checkpoint', '"old"', PRIVATE.north) };
+  const byNew = {
+    payload: '"new"',
+    signature: keys.sign('checkpoint', '"new"', PRIVATE.stranger),
+    authority,
+  };
+  expect([
+    keys.openCheckpoint([byOld], { site: 'north', authority: null }),
+    keys.openCheckpoint([byOld], { site: 'north', authority }),
+    keys.openCheckpoint([{ ...byOld, authority }], { site: 'north', authority }),
+    keys.openCheckpoint([byNew, byOld], { site: 'north', authority: null }),
+  ]).toEqual(['old', null, null, 'new']);
 });
 
 function chain(

@@ -18,8 +18,10 @@ export interface Audit {
   readonly settled: number;
   readonly rejected: number;
   readonly accounts: readonly Account[];
-  /** empty: it is sound */
+  /** it is sound if both are empty */
   readonly violations: readonly string[];
+  /** sites whose export is older than a grant that another site has credited, so that money is unproven */
+  readonly outdated: readonly string[];
 }
 
 /** A site may learn of a grant this much before another process of the donor does. A guess. */
@@ -55,18 +57,14 @@ export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => voi
     const problem = replay(keys, book, sources, note);
     if (problem !== null) violations.push(`${book.state.site}: ${problem}`);
   }
-  for (const [name, { type, peer, time, account, amount }] of violations.length > 0 ? [] : unmatched) {
-    const [head, donor] = [
-      sources.heads.find(({ site }) => site === peer),
-      books.find(({ state }) => state.site === peer),
-    ];
+  const outdated = new Set<string>();
+  for (const [name, { type, peer, time }] of violations.length > 0 ? [] : unmatched) {
     if (type !== 'credit') continue;
-    if (head === undefined || time < head.time - LAG_MS)
-      violations.push(`${name} was credited, but never made`);
-    // The donor's export is older than this grant.
-    else donor?.shares.set(account, (donor.shares.get(account) ?? 0) - amount);
+    const exportedAt = Math.max(...sources.heads.map((head) => (head.site === peer ? head.time : -Infinity)));
+    if (exportedAt > -Infinity && time >= exportedAt - LAG_MS) outdated.add(peer);
+    else violations.push(`${name} was credited, but never made`);
   }
-  return { ...counts, accounts: accountsOf(books), violations };
+  return { ...counts, accounts: accountsOf(books), violations, outdated: [...outdated] };
 }
 
 /** Stops at the signed head, so the balances are those of that moment. @returns the first problem */

@@ -69,11 +69,9 @@ export class Chains {
   async restore(client: LatticeClient, known: State): Promise<Book | number> {
     const { site } = known;
     const stored = await this.#checkpoints(client, site, `${this.#checkpointKey(known)}~`);
-    const signed = [...stored.values()].map((parts) =>
-      this.#keys.openCheckpoint(jsonIn(parts.join('')), site),
-    );
-    const snapshot = signed.findLast((one) => one !== null);
-    if (snapshot === undefined) return known.head.sequence + 1;
+    const values = Array.from(stored.values(), (parts) => jsonIn(parts.join('')));
+    const snapshot = this.#keys.openCheckpoint(values, known);
+    if (snapshot === null) return known.head.sequence + 1;
     const book = new Book(this.#keys.genesis, snapshot, site === this.#site);
     if (site !== this.#site) return book;
     const { head } = book.state;

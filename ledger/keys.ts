@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { Snapshot } from './core/book.ts';
 import { Decision, Genesis, Header, homeOf, Operation, Order, Sealed, SignedOrder } from './core/schema.ts';
 import type { Entry, EntryBody } from './core/schema.ts';
+import type { State } from './core/state.ts';
 import { rootAlong, rootOf, treeOf } from './merkle.ts';
 
 /** What a site states about final entries. `authority`: the order that named its key, unless the genesis did. */
@@ -111,11 +112,14 @@ export class Keys {
     return statement && head && this.#isStated('head', statement, head.site) ? head : null;
   }
 
-  /** @returns null unless the value is a checkpoint that this site has signed */
-  openCheckpoint(value: unknown, site: string): Snapshot | null {
-    const statement = Statement.safeParse(value).data;
-    if (statement === undefined || !this.#isStated('checkpoint', statement, site)) return null;
-    return JSON.parse(statement.payload) as Snapshot;
+  /** @returns the last value that the site's newest key has signed; never one from a key that is older than `known` */
+  openCheckpoint(values: readonly unknown[], known: Pick<State, 'site' | 'authority'>): Snapshot | null {
+    const signed = values
+      .flatMap((value) => Statement.safeParse(value).data ?? [])
+      .filter((one) => this.#isStated('checkpoint', one, known.site));
+    const newest = Math.max(...[known, ...signed].map(({ authority }) => generationOf(authority)));
+    const last = signed.findLast(({ authority }) => generationOf(authority) === newest);
+    return last === undefined ? null : (JSON.parse(last.payload) as Snapshot);
   }
 
   #isStated(kind: Kind, { payload, signature, authority }: Statement, site: string): boolean {
@@ -132,6 +136,11 @@ export class Keys {
   #bytesOf(kind: Kind, text: string): Buffer {
     return Buffer.from(`aethel/ledger/v2/${kind}\n${this.genesisHash}\n${text}`);
   }
+}
+
+/** Grows with each order that names a key of the site. The number of `add-site` is that of another site. */
+function generationOf(authority?: SignedOrder | null): number {
+  return authority && authority.order.type !== 'add-site' ? authority.order.number : 0;
 }
 
 export function publicKeyOf(privateKey: KeyObject): string {

@@ -9,18 +9,16 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { program } from 'commander';
 import winston from 'winston';
 import { z } from 'zod';
-import { ledgerApp } from './app.ts';
+import { ledgerServer } from './app.ts';
 import { archivedLines } from './archive.ts';
 import { audit, type Audit } from './audit.ts';
-import type { Entry } from './core/schema.ts';
+import { deadlineOf, homeOf, type Entry } from './core/schema.ts';
 import { Directory, newKey } from './directory.ts';
 import { jsonIn, Keys, publicKeyOf, type Proven } from './keys.ts';
 import { Nodes, peerIdAt } from './nodes.ts';
 import { Service } from './service.ts';
 
 const EXIT = { violation: 1, usage: 2 } as const;
-/** Each holds one waiting request at most. */
-const CONNECTIONS_MAX = 2_048;
 /** Under compose, the nodes start together with `init`. */
 const NODE_WAIT = { tries: 60, everyMs: 1_000 };
 const OPERATOR = 'operator';
@@ -58,7 +56,7 @@ program
   .name('npm run ledger --')
   .addHelpText(
     'afterAll',
-    '\nExit: 0 done or valid, 1 a violation or an invalid receipt, 2 wrong usage or an error.',
+    '\nExit: 0 done or valid, 1 a violation or an invalid receipt, 2 wrong usage, an error, or undecided.',
   )
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.usage));
 const command = (name: string, description: string, dir = 'holds genesis.json') =>
@@ -125,13 +123,16 @@ orderCommand('recover', 'continues a lost site on new witnesses; its old process
     order(options, (config) => ({ type: 'recover', ...config, after: options.after })),
   );
 command('receipt', 'checks a receipt')
-  .argument('<file>', 'a receipt, or the answer that has it; - for standard input')
+  .argument('<file>', 'a receipt, or an answer with receipts; - for standard input')
   .action(printReceipt);
 command('audit', 'replays all chains up to their signed heads, and prints the balances')
   .argument(...SOURCES)
   .option('--receipts <files...>', 'the chains must agree with them', [])
   .action(printAudit);
-command('find', 'audits, and prints outcomes as JSON lines; `none`: the id was never decided')
+command(
+  'find',
+  'audits, and prints outcomes as JSON lines; `none`: it never settles; `unknown`: it still may',
+)
   .argument(...SOURCES)
   .option('--ids <ids...>', 'default: all')
   .action(printOutcomes);
@@ -200,8 +201,7 @@ async function serve(
   const nodes = new Nodes({ urls: options.nodes, token: latticeTokenOf(options) });
   const service = new Service({ keys: directory.readKeys(), nodes, directory, logger }, { site, archive });
   const failed = (error: unknown): unknown => logger.error('a request failed', { error: String(error) });
-  const server = ledgerApp(service, directory.readToken(), failed).listen(Number(port), host);
-  server.maxConnections = CONNECTIONS_MAX;
+  const server = ledgerServer(service, directory.readToken(), failed).listen(Number(port), host);
   await once(server, 'listening');
   logger.info('listening', {
     site,
@@ -247,13 +247,14 @@ async function order(options: OrderOptions, actionOf: (config: object) => object
 
 function printReceipt(file: string, { dir }: Options): void {
   const keys = new Directory(dir).readKeys();
-  const { decision, site, sequence, time } = receiptIn(file, keys);
-  const { id, from, to, amount, outcome } = decision;
-  const what = `${amount} centavos from ${from} to ${to}`;
-  console.log(
-    `valid: ${id} ${outcome === 'settled' ? `paid ${what}` : `was rejected (${outcome}): ${what}`}`,
-  );
-  console.log(`final at ${new Date(time).toISOString()}, in entry ${sequence} of ${site}`);
+  for (const { decision, site, sequence, time } of receiptsIn(file, keys)) {
+    const { id, from, to, amount, outcome } = decision;
+    const what = `${amount} centavos from ${from} to ${to}`;
+    console.log(
+      `valid: ${id} ${outcome === 'settled' ? `paid ${what}` : `was rejected (${outcome}): ${what}`}`,
+    );
+    console.log(`final as of ${new Date(time).toISOString()}, in entry ${sequence} of ${site}`);
+  }
   console.log(`ledger ${keys.genesisHash}; compare this with the one that the operator has published`);
 }
 
@@ -262,13 +263,16 @@ function printAudit(sources: readonly string[], { dir, receipts }: Options & { r
   const result = auditOf(
     keys,
     sources,
-    receipts.map((file) => receiptIn(file, keys)),
+    receipts.flatMap((file) => receiptsIn(file, keys)),
   );
-  const { entries, settled, rejected, accounts, violations } = result;
-  for (const { name, balance } of violations.length === 0 ? accounts : []) console.log(`${name} ${balance}`);
+  const { entries, settled, rejected, accounts, violations, outdated } = result;
+  const verdict = violations.length > 0 ? 'NOT SOUND' : outdated.length > 0 ? 'UNDECIDED' : 'sound';
+  for (const { name, balance } of verdict === 'sound' ? accounts : []) console.log(`${name} ${balance}`);
+  for (const site of outdated)
+    console.log(`${site}'s export lacks a grant that was credited: export it again`);
+  if (verdict === 'UNDECIDED') process.exitCode = EXIT.usage;
   for (const { site, sequence, time } of result.heads)
     console.log(`${site} had ${sequence} entries at ${new Date(time).toISOString()}`);
-  const verdict = violations.length === 0 ? 'sound' : 'NOT SOUND';
   console.log(
     `ledger ${keys.genesisHash}\n${verdict}: ${entries} entries with ${settled} settled and ` +
       `${rejected} rejected transfers`,
@@ -277,18 +281,24 @@ function printAudit(sources: readonly string[], { dir, receipts }: Options & { r
 
 function printOutcomes(sources: readonly string[], { dir, ids }: Options & { ids?: string[] }): void {
   const open = new Set(ids);
+  /** by site: the time of its last entry */
+  const finalUntil = new Map<string, number>();
   const { violations } = auditOf(
     new Directory(dir).readKeys(),
     sources,
     [],
-    ({ operations, sequence, time }) => {
+    ({ site, operations, sequence, time }) => {
+      finalUntil.set(site, time);
       const finalAt = new Date(time).toISOString();
       for (const one of operations)
         if (one.type === 'transfer' && (ids === undefined || open.delete(one.id)))
           console.log(JSON.stringify({ ...one, type: undefined, sequence, final_at: finalAt }));
     },
   );
-  for (const id of violations.length === 0 ? open : []) console.log(JSON.stringify({ id, outcome: 'none' }));
+  for (const id of violations.length === 0 ? open : []) {
+    const isOver = (finalUntil.get(homeOf(id)) ?? 0) > deadlineOf(id);
+    console.log(JSON.stringify({ id, outcome: isOver ? 'none' : 'unknown' }));
+  }
 }
 
 /** Prints the violations, and sets the exit code. */
@@ -325,13 +335,20 @@ function auditOf(
   return { ...result, heads };
 }
 
-/** Exits if it is invalid. */
-function receiptIn(file: string, keys: Keys): Proven {
-  const json = jsonIn(textOf(file));
-  const receipt = keys.openReceipt(Reflect.get(Object(json), 'receipt') ?? json);
-  if (receipt !== null) return receipt;
+/** Exits unless there is one, all are valid, and each says the same as the answer around it. */
+function receiptsIn(file: string, keys: Keys): readonly Proven[] {
+  const json = Object(jsonIn(textOf(file))) as Record<string, unknown>;
+  const batch = z.array(z.record(z.string(), z.unknown())).safeParse(json['transfers']).data;
+  const answers = batch?.filter((one) => 'receipt' in one || one['outcome'] === 'settled') ?? [json];
+  const proven = answers.flatMap((answer) => {
+    const receipt = keys.openReceipt(answer['receipt'] ?? answer);
+    const told: Record<string, unknown> = { ...answer, outcome: answer['reason'] ?? answer['outcome'] };
+    const agrees = ([field, value]: [string, unknown]): boolean => (told[field] ?? value) === value;
+    return receipt !== null && Object.entries(receipt.decision).every(agrees) ? receipt : [];
+  });
+  if (proven.length > 0 && proven.length === answers.length) return proven;
   console.log(
-    `invalid: ${file} has no receipt from the site that decides its id, in ledger ${keys.genesisHash}`,
+    `invalid: ${file} lacks a matching receipt from the site of its id, in ledger ${keys.genesisHash}`,
   );
   process.exit(EXIT.violation);
 }

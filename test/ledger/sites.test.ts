@@ -1,5 +1,7 @@
 /** The ledger's processes on real nodes. The tests are the steps of one story. */
+import { once } from 'node:events';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
@@ -86,6 +88,19 @@ it('answers bad input with a problem, and changes nothing', async () => {
   expect((await north.report())?.sites).toEqual(before);
 });
 
+it('takes a new payer while strangers hold idle connections', async () => {
+  const open = async () => {
+    const socket = connect(north.options.port, '127.0.0.1').on('error', () => undefined);
+    return once(socket.resume(), 'connect').then(() => socket);
+  };
+  const idle = [];
+  while (idle.length < 3_200) idle.push(await open());
+  const payer = await open();
+  payer.write(`GET /sites HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer ${north.options.token}\r\n\r\n`);
+  expect(String(await Promise.race([once(payer, 'data'), once(payer, 'close')]))).toContain('200 OK');
+  for (const socket of [payer, ...idle]) socket.destroy();
+});
+
 it(
   'gives an id one outcome at both processes and after a kill, with receipts that have a time',
   async () => {
@@ -100,13 +115,20 @@ it(
     const time = new Date(paid.finalMs ?? 0).toISOString();
     expect(await check(JSON.stringify(paid))).toEqual({
       exitCode: 0,
-      output: expect.stringMatching(`paid 700 .*\nfinal at ${time}.*\nledger [0-9a-f]{64}`),
+      output: expect.stringMatching(`paid 700 .*\nfinal as of ${time}.*\nledger [0-9a-f]{64}`),
     });
     expect(await check(JSON.stringify(refused))).toEqual({
       exitCode: 0,
       output: expect.stringContaining('rejected (no-funds)'),
     });
-    expect((await check(JSON.stringify(paid).replace(':700', ':900'))).exitCode).toBe(1);
+    expect((await check(JSON.stringify({ transfers: [paid, refused] }))).output).toMatch(
+      /paid 700[^]*no-funds/,
+    );
+    for (const forged of [
+      JSON.stringify(paid).replace(':700', ':900'),
+      JSON.stringify({ ...paid, amount: 9 }),
+    ])
+      expect((await check(forged)).exitCode).toBe(1);
     expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({ balance: 300 });
     expect(await north2.ask('/metrics')).toContain('aethel_ledger_transfers_total{outcome="settled"} 1');
   },
@@ -272,6 +294,8 @@ it(
     );
     await cluster.nodes[3]?.start();
     await south.untilServing();
+    const mistyped = ['configure', '--at', south.url, '--witnesses', urlOf(3), urlOf(4), 'typo'];
+    expect((await ledger.run(mistyped)).output).toContain('a new witness answers at none');
     await order(south, 'configure', '--key', await keygen('south'), '--witnesses', ...[2, 3, 4].map(urlOf));
     await cluster.nodes[3]?.kill();
     const paid = await pay(south2, transferAt(south2, 1));
@@ -295,13 +319,20 @@ it(
     await restart(north);
     expect((await pay(north, old)).outcome).toBe('archived');
     const sources = await ledger.export();
-    const { output } = await ledger.run(['find', ...sources, '--ids', old.id, 'north.1.never']);
+    const { output } = await ledger.run([
+      'find',
+      ...sources,
+      '--ids',
+      old.id,
+      'north.1.never',
+      transferAt(north, 1).id,
+    ]);
     expect(
       output
         .trim()
         .split('\n')
         .map((line) => JSON.parse(line) as unknown),
-    ).toMatchObject([{ ...old, outcome: 'settled' }, { outcome: 'none' }]);
+    ).toMatchObject([{ ...old, outcome: 'settled' }, { outcome: 'none' }, { outcome: 'unknown' }]);
     expect(await ledger.run(['audit', ...sources])).toEqual({
       exitCode: 0,
       output: expect.stringMatching(/^caio 0$[^]*^sound/m),
