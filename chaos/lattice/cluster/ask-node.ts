@@ -43,15 +43,6 @@ export async function timeOf(node: Asked): Promise<number | null> {
   return asking(node, (client) => client.time()).catch(() => null);
 }
 
-/** The slot of the shared volume that holds its state; null: it has a directory of its own. */
-export async function slotOf({ url, apiToken }: Asked): Promise<number | null> {
-  const response = await fetch(`${url}/api/lattice/p2p/status`, {
-    headers: apiToken === null ? {} : { authorization: `Bearer ${apiToken}` },
-    signal: AbortSignal.timeout(START_ANSWER_LIMIT_MS),
-  });
-  return ((await response.json()) as { readonly slot?: number | null }).slot ?? null;
-}
-
 /** @param characters how large the value is */
 export async function tryWriteTo(
   node: Asked,

@@ -164,12 +164,13 @@ export class LatticeClient implements NodeClient, HttpCalls {
 
   /** The node's process is up; it may still be starting. */
   async isHealthy(): Promise<boolean> {
-    return this.#isFine('/health');
+    return (await this.send({ path: '/health' }).catch(() => null))?.status === 200;
   }
 
-  /** The node has loaded its state and serves its API. */
-  async isServing(): Promise<boolean> {
-    return this.#isFine('/api/lattice/p2p/status');
+  /** @returns null until the node has loaded its state and serves its API, whatever its release */
+  async serving(): Promise<{ readonly slot?: number | null } | null> {
+    const answer = await this.send({ path: '/api/lattice/p2p/status' }).catch(() => null);
+    return answer?.status === 200 ? Object(answer.data) : null;
   }
 
   async status(): Promise<StatusResponse> {
@@ -289,10 +290,6 @@ export class LatticeClient implements NodeClient, HttpCalls {
 
   close(): void {
     for (const agent of Object.values(this.#agents)) agent.destroy();
-  }
-
-  async #isFine(path: string): Promise<boolean> {
-    return (await this.send({ path }).catch(() => null))?.status === 200;
   }
 }
 

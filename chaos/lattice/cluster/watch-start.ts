@@ -14,17 +14,21 @@ export interface StartWatch {
   readonly budgetMs: number;
 }
 
+interface Serving extends Omit<StartReport, 'launchedAt'> {
+  /** of the shared volume; null: it has a directory of its own */
+  readonly slot: number | null;
+}
+
 /** @returns when the node first answered and first served, or the string from `over`, or null on a timeout */
-export async function watchStart(
-  watch: StartWatch,
-): Promise<Omit<StartReport, 'launchedAt'> | string | null> {
+export async function watchStart(watch: StartWatch): Promise<Serving | string | null> {
   const client = new LatticeClient(watch.url, watch.apiToken, { timeoutMs: START_ANSWER_LIMIT_MS });
   let answersAt: number | null = null;
   try {
     return await poll(async () => {
       if (answersAt === null && (await client.isHealthy())) answersAt = Date.now();
-      if (answersAt !== null && (await client.isServing())) return { answersAt, servesAt: Date.now() };
-      return watch.over();
+      const serving = answersAt === null ? null : await client.serving();
+      if (answersAt === null || serving === null) return watch.over();
+      return { answersAt, servesAt: Date.now(), slot: serving.slot ?? null };
     }, watch);
   } finally {
     client.close();

@@ -21,7 +21,7 @@ import type {
   StateChecksums,
   StopReport,
 } from '../../../plugin.ts';
-import { ask, slotOf, timeOf, tryWriteTo } from '../ask-node.ts';
+import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
 import type { Bank } from '../bank.ts';
 import { isCrash } from '../crash.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
@@ -135,7 +135,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     }
     this.#phase = 'served';
     this.#started = { launchedAt: this.launchedAt, ...seen };
-    if (!this.#isPinned && !isAdopted) this.#noteSlot(await slotOf({ url, apiToken }));
+    if (!this.#isPinned && !isAdopted) this.#noteSlot(seen.slot);
     await bank?.admitNewcomers(nodes);
     return this.#started;
   }
