@@ -342,7 +342,8 @@ function receiptsIn(file: string, keys: Keys): readonly Proven[] {
   const answers = batch?.filter((one) => 'receipt' in one || one['outcome'] === 'settled') ?? [json];
   const proven = answers.flatMap((answer) => {
     const receipt = keys.openReceipt(answer['receipt'] ?? answer);
-    const told: Record<string, unknown> = { ...answer, outcome: answer['reason'] ?? answer['outcome'] };
+    const { outcome, reason = outcome } = answer;
+    const told: Record<string, unknown> = { ...answer, outcome: outcome === 'rejected' ? reason : outcome };
     const agrees = ([field, value]: [string, unknown]): boolean => (told[field] ?? value) === value;
     return receipt !== null && Object.entries(receipt.decision).every(agrees) ? receipt : [];
   });

@@ -127,6 +127,7 @@ it(
     for (const forged of [
       JSON.stringify(paid).replace(':700', ':900'),
       JSON.stringify({ ...paid, amount: 9 }),
+      JSON.stringify({ ...refused, outcome: 'settled', reason: 'no-funds' }),
     ])
       expect((await check(forged)).exitCode).toBe(1);
     expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({ balance: 300 });
