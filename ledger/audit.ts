@@ -60,8 +60,8 @@ export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => voi
   const outdated = new Set<string>();
   for (const [name, { type, peer, time }] of violations.length > 0 ? [] : unmatched) {
     if (type !== 'credit') continue;
-    const exportedAt = Math.max(...sources.heads.map((head) => (head.site === peer ? head.time : -Infinity)));
-    if (exportedAt > -Infinity && time >= exportedAt - LAG_MS) outdated.add(peer);
+    const heads = sources.heads.filter(({ site }) => site === peer);
+    if (heads.length > 0 && heads.every((head) => time >= head.time - LAG_MS)) outdated.add(peer);
     else violations.push(`${name} was credited, but never made`);
   }
   return { ...counts, accounts: accountsOf(books), violations, outdated: [...outdated] };
