@@ -37,6 +37,8 @@ const PROBLEMS = {
 const DEADLINE_MS_MAX = 60_000;
 /** Each holds one waiting request at most. Of those that have shown no token, the oldest makes room for a new one. */
 const CONNECTIONS_MAX = { all: 3_072, anonymous: 1_024 };
+/** Another process may have carried out the order before. This one reads of it within a second. */
+const EARLIER_ORDER_MS = 5_000;
 const Batch = z.array(Transfer).min(1).max(1_000);
 const Query = z.strictObject({ wait_ms: z.coerce.number().int().min(0).max(30_000).default(5_000) });
 
@@ -198,6 +200,8 @@ async function obey(service: Service, signed: SignedOrder, waitMs: number): Prom
   if (!keys.isOfOperator(signed))
     throw new Problem('unauthorized', "The order lacks the operator's signature.");
   const isDone = (): boolean => site.book?.state.lastOrder === signature;
+  const taken = (): number => site.book?.state.orders ?? 0;
+  await service.until(() => taken() >= order.number - 1, Math.min(waitMs, EARLIER_ORDER_MS));
   if (isDone()) return true;
   if (order.type === 'configure' || order.type === 'recover') {
     const { witnesses, public_key: key } = order;
@@ -211,7 +215,7 @@ async function obey(service: Service, signed: SignedOrder, waitMs: number): Prom
     refuse(`there is no account ${order.account}`);
   const problem = new Draft(site.book ?? bookOf(service), Date.now()).add({ type: 'order', ...signed });
   if (problem !== null && !isDone()) refuse(problem);
-  const isTaken = (): boolean => (site.book?.state.orders ?? 0) >= order.number;
+  const isTaken = (): boolean => taken() >= order.number;
   await service.submit({ type: 'order', order: signed }, waitMs, isTaken);
   return isDone() || (isTaken() && refuse('another order has its number, or has followed it'));
 }

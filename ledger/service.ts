@@ -97,6 +97,12 @@ export class Service {
     waitMs: number,
     isDone: () => boolean,
   ): Promise<void> {
+    this.#step(input);
+    return this.until(isDone, waitMs);
+  }
+
+  /** Resolves when `isDone` or after `waitMs`. It asks again whenever a book has advanced. */
+  until(isDone: () => boolean, waitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const end = (): void => {
         clearTimeout(timer);
@@ -106,7 +112,6 @@ export class Service {
       const check = (): void => (isDone() ? end() : undefined);
       const timer = setTimeout(end, waitMs);
       this.events.on('advanced', check);
-      this.#step(input);
       check();
     });
   }
