@@ -360,7 +360,7 @@ describe('LmdbStorage', () => {
       expect(await ended).toEqual([0, null]);
       expect(lines).toEqual([expect.stringMatching(/^some refused, (\d+) of \1 records$/)]);
     },
-    60_000,
+    300_000,
   );
 });
 

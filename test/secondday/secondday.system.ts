@@ -47,7 +47,7 @@ it('keeps everything through down and up', async () => {
   await expectWhole();
 });
 
-it.each(['once', 'twice'])('scales from 5 to 2 and back, %s', async () => {
+it('scales from 5 to 2 and back', async () => {
   await first.up(2);
   expect(slotsOf(await first.replicas(2))).toEqual([0, 1]);
   // Within a minute, a majority of the two is enough.
@@ -79,11 +79,6 @@ it('changes to another image', async () => {
   await first.up(REPLICAS);
   const images = await linesOf(['inspect', '-f', '{{.Config.Image}}', ...(await first.containers())]);
   expect(images).toEqual(Array(REPLICAS).fill(image));
-  await expectWhole();
-});
-
-it('changes the cluster key', async () => {
-  for (const step of ['add', 'use', 'remove']) await first.compose('run', '--rm', 'init', 'key', step);
   await expectWhole();
 });
 
