@@ -11,6 +11,7 @@ import type {
   RunCommand,
   ShrinkCommand,
 } from './command-options.ts';
+import { connectEngine } from '../backends/docker/engine.ts';
 import { explore } from '../explore/command.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
@@ -111,6 +112,7 @@ async function performGate(command: GateCommand, target: Target, signal: AbortSi
 /** The simulator is exact and needs seconds, so it goes first. @returns its gate if that has failed or was stopped */
 async function failedInSimulation(options: GateOptions): Promise<Gate | null> {
   if (options.backend === 'simulated' || options.target.backends?.includes('simulated') !== true) return null;
+  if (options.backend === 'containers') await connectEngine();
   print('the gate on simulated nodes');
   const simulated = { ...options, backend: 'simulated', roundsOf: () => 1 } as const;
   const isFinal = ({ results }: Gate): boolean => !['pass', 'inconclusive'].includes(results.verdict);
