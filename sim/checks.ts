@@ -11,7 +11,7 @@ import { CausalHistory } from './causal-history.ts';
 import type { DiskImage } from './disk.ts';
 import { ModeChecker } from './mode-checker.ts';
 import { EPOCH_MS, type Host, type HostWatch } from './host.ts';
-import { compareShown, covers, mustLive, RecordLog } from './record-log.ts';
+import { compareShown, covers, isWrittenAnew, knows, mustLive, RecordLog } from './record-log.ts';
 import type { Wait } from './schedule.ts';
 import type { World } from './world.ts';
 
@@ -291,13 +291,24 @@ export class Checks implements HostWatch {
     for (const member of this.#membersOf.get(host.number)?.values() ?? []) member.isKept = true;
   }
 
-  /** P5: a write replaces no live record that its author did not know. The other checks believe its context. */
+  /**
+   * P5: a write replaces no live record that its author did not know, and its stamp lets it replace those that it names.
+   * The other checks believe both. An author whose clock is far off cannot tell which stamps are real.
+   */
   #checkContext(host: Host, record: SignedRecord): void {
     const known = this.#history.add(host.id, record);
     if (known === null) return;
-    const erased = this.#log.expected(record.key).find((one) => !known.has(one.id) && covers(record, one));
-    if (erased === undefined) return;
-    this.fail('safety', 'P5', `${nameOf(record)} replaces ${nameOf(erased)}, which its author did not know`);
+    const isStampedNow =
+      Math.abs(this.#noteClock(host).offsetMs) < SKEW_MS &&
+      !this.#doubled.has(dotOf(record)) &&
+      !this.#log.of(record.key).some((old) => isWrittenAnew(old.record, record));
+    for (const one of this.#log.expected(record.key)) {
+      const [isKnown, pair] = [known.has(one.id), [nameOf(record), nameOf(one)]];
+      if (!isKnown && covers(record, one))
+        this.fail('safety', 'P5', `${pair.join(' replaces ')}, which its author did not know`);
+      if (isKnown && isStampedNow && knows(record, one) && !covers(record, one))
+        this.fail('safety', 'P5', `${pair.join(' loses against ')}, which its author knew`);
+    }
   }
 
   /** P5: a tombstone is collected only after every member has seen it; else its value could come back. */

@@ -116,11 +116,11 @@ export function covers(by: SignedRecord, record: SignedRecord): boolean {
  * An author rewrites a record that has a wrong stamp, with the old one in its context. In that case an earlier stamp
  * replaces a later one.
  */
-function isWrittenAnew(record: SignedRecord, by: SignedRecord): boolean {
+export function isWrittenAnew(record: SignedRecord, by: SignedRecord): boolean {
   return by.dot.author === record.dot.author && by.value === record.value && knows(by, record);
 }
 
-function knows(by: SignedRecord, record: SignedRecord): boolean {
+export function knows(by: SignedRecord, record: SignedRecord): boolean {
   return by.context.some(({ author, sequence, after = 0 }) =>
     author === ANYBODY
       ? sequence >= record.stamp.wallMs

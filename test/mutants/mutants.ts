@@ -198,8 +198,8 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'stamps by the wall clock alone',
     point: 'tick-with-wall-clock',
     code: () => 'if (wallMs !== last.wallMs) return { wallMs, counter: 0 };',
-    seedsMax: 20,
-    broken: ['P1', 'P5'],
+    seedsMax: 10,
+    broken: ['P5'],
   },
   {
     name: 'takes what its author never signed',
