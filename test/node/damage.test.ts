@@ -65,6 +65,8 @@ describe.each(volume(DAMAGES.slice(0, 1), DAMAGES))('a store: %s', (_what, damag
       return ours === theirs ? true : null;
     };
     await until(areEqual, nodes);
+    // A member that has never caught up ends no loss.
+    await until(async () => (await talk(`${peerUrl}/ready`)).status === 200 || null, nodes);
     await stop(peer);
     await stop(node);
     damage(file);

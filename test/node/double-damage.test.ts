@@ -113,7 +113,8 @@ async function cluster(): Promise<readonly [Member, Member, Member]> {
   const [a, b, c] = members;
   if (a === undefined || b === undefined || c === undefined) throw new Error('three');
   for (const each of members) each.node.start(each.env);
-  await until(async () => ((await talk(`${a.url}/ready`)).status === 200 ? true : null), nodes);
+  for (const { url } of members)
+    await until(async () => (await talk(`${url}/ready`)).status === 200 || null, nodes);
   for (let n = 0; n < KEYS; n += 1)
     expect((await talk(keyUrl(a.url, `key-${n}`), 'PUT', { value: valueOf(n) })).status).toBe(201);
   await until(async () => ((await areEqual(a, b)) && (await areEqual(a, c)) ? true : null), nodes);

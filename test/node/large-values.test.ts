@@ -50,6 +50,8 @@ it('gets a value back from a member when its bytes are damaged while the node ru
   const isHere = async (): Promise<true | null> =>
     (await talk(keyUrl(url, 'key-1'))).status === 200 ? true : null;
   await until(isHere, nodes);
+  // The repair is served at once. It is on the disk when a later write is.
+  await put(url, 2, 'first');
   node.kill('SIGKILL');
   await node.ended(BUDGET_MS);
   const from = node.output.length;

@@ -114,6 +114,8 @@ it('a node with members heals from them, and says so until then', async () => {
     return ours === theirs ? true : null;
   };
   await until(areEqual, nodes);
+  // A member that has never caught up ends no loss.
+  await until(async () => (await talk(`${peerUrl}/ready`)).status === 200 || null, nodes);
   peer.kill('SIGTERM');
   node.kill('SIGKILL');
   await Promise.all([peer.ended(BUDGET_MS), node.ended(BUDGET_MS)]);

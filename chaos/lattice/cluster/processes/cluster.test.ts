@@ -171,9 +171,7 @@ describe('the process cluster', () => {
     const absent: FaultSpec = { kind: 'kill', nodes: ['node9'] };
     expect(cluster.supports(isolated('p2p'))).toBeNull();
     expect(cluster.supports(absent)).toMatch(/^there is no .*; the nodes are /);
-    expect(cluster.supports({ kind: 'dns', nodes: ['node1'] })).toEqual(
-      'nodes on loopback use addresses, not names',
-    );
+    expect(cluster.supports({ kind: 'dns', nodes: ['node1'] })).toMatch(/needs the capability dns/);
     expect(() => cluster.fault(absent)).toThrow(FaultUnsupportedError);
   });
 
