@@ -69,6 +69,17 @@ describe('mode-honesty', () => {
     expect(judge(modeHonesty, run(cut('http'), [lonely, starved(0, END)])).verdict).toBe('fail');
   });
 
+  it.each<[string, Record<number, number>, string]>([
+    ['gives up an untouched peer', { 22_000: 2, 35_000: 1 }, 'fail'],
+    ['has not regained its peers yet', { 22_000: 1, 35_000: 0 }, 'pass'],
+    ['has had the time to regain them', { 22_000: 1, 45_000: 0 }, 'fail'],
+  ])('judges a node that %s on HTTP', (_, peers, verdict) => {
+    const lines = Object.entries({ 2_000: 0, ...peers }).map(([at, up]) =>
+      status('a', Number(at), 'P2P', 2, up),
+    );
+    expect(judge(modeHonesty, [header('simulated'), ...run(cut('http'), lines)]).verdict).toBe(verdict);
+  });
+
   it('expects the forced lung', () => {
     const forced = { ...OBSERVED.force.op('HTTP', 'a'), time: 30_000 };
     expect(judge(modeHonesty, run(cut('http'), [forced])).verdict).toBe('fail');
@@ -192,8 +203,14 @@ function run(spec: FaultSpec, lines: readonly Op[]): readonly Op[] {
   return all.toSorted((a, b) => a.time - b.time);
 }
 
-function status(node: string, at: number, mode: SyncMode, p2pUp = 2): OpOf<typeof OBSERVED.status> {
-  return { ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp: 2 }, node), time: at };
+function status(
+  node: string,
+  at: number,
+  mode: SyncMode,
+  p2pUp = 2,
+  httpUp = 2,
+): OpOf<typeof OBSERVED.status> {
+  return { ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp }, node), time: at };
 }
 
 /** @param modes of node a, by time */

@@ -30,6 +30,8 @@ const STALL = { starvedMs: 250, withinMs: 3_000 };
 
 /** For so long a fault may still make a node give up a peer. On sound nodes, the longest seen was below 10 s. */
 const AFTERMATH_MS = 10_000;
+/** While gossip works, two nodes take turns to poll, every 9 to 11 s. A fault may have cost them one turn. */
+const REGAIN_MS = 22_000;
 
 interface Span {
   readonly node: string;
@@ -96,12 +98,17 @@ class ModeHonesty implements Checking {
     statuses: readonly OpOf<typeof OBSERVED.status>[],
     periods: readonly Period[],
   ): readonly Violation[] {
-    const before = new Map<string, number>();
+    const before = new Map<string, { readonly httpUp: number; readonly hadAllAt: number }>();
     return statuses.flatMap(({ node, time: at, value: { httpUp } }) => {
-      const hasFallen = httpUp < (before.get(node) ?? 0);
-      before.set(node, httpUp);
-      if (!hasFallen || this.#clock.starvedMs(at - STALL.withinMs, at, 'timer') >= STALL.starvedMs) return [];
-      const recent = periods.filter(({ from, to }) => to > at - AFTERMATH_MS && from <= at);
+      const last = before.get(node) ?? { httpUp: 0, hadAllAt: -Infinity };
+      const hadAllAt = last.httpUp >= this.#nodes.length - 1 ? at : last.hadAllAt;
+      before.set(node, { httpUp, hadAllAt });
+      const isStalled = (): boolean =>
+        this.#clock.starvedMs(at - STALL.withinMs, at, 'timer') >= STALL.starvedMs;
+      if (httpUp >= last.httpUp || isStalled()) return [];
+      // A node cannot give up a peer that it has not regained since an earlier fault.
+      const since = Math.max(at - REGAIN_MS, hadAllAt - AFTERMATH_MS);
+      const recent = periods.filter(({ from, to }) => to > since && from <= at);
       const untouched = this.#nodes.filter(
         (peer) =>
           peer !== node && recent.every((one) => one.modeOf(node) && one.isReachable(node, peer, 'http')),
