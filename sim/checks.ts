@@ -292,8 +292,8 @@ export class Checks implements HostWatch {
   }
 
   /**
-   * P5: a write replaces no live record that its author did not know, and its stamp lets it replace those that it names.
-   * The other checks believe both. An author whose clock is far off cannot tell which stamps are real.
+   * P5: a write replaces no live record that its author did not know, and its stamp lets it replace those that it
+   * names. The other checks believe both. An author whose clock is far off cannot tell which stamps are real.
    */
   #checkContext(host: Host, record: SignedRecord): void {
     const known = this.#history.add(host.id, record);
