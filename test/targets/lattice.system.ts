@@ -8,13 +8,13 @@ import { newRunId } from '../../chaos/core/run/run-directory.ts';
 import type { LatticeNode, LatticeOptions } from '../../chaos/lattice/cluster/cluster.ts';
 
 it('keeps each name with its identity, although all slots are free', async () => {
-  // Without discovery a replica does not know its number, and would take the slot that was written last.
-  await withCluster({ nodes: 2, env: { AETHEL_DISCOVERY_DNS: '' } }, async (cluster) => {
+  await withCluster({ nodes: 2 }, async (cluster) => {
     const nodes = [...cluster.nodes];
     const before = await Promise.all(nodes.map(identityOf));
-    for (const _round of [1, 2]) {
+    // A replica without a number would take the slot that was written last: in one of these orders, the wrong one.
+    for (const order of [nodes, nodes.toReversed()]) {
       for (const node of nodes) await node.kill();
-      for (const node of nodes) await node.start();
+      for (const node of order) await node.start();
       expect(await Promise.all(nodes.map(identityOf))).toEqual(before);
     }
     await nodes[0]?.kill();
