@@ -2,6 +2,8 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
+import { connectEngine } from '../../chaos/backends/docker/engine.ts';
+import { localBaseImage } from '../../chaos/backends/docker/image.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 
 const MAIN = fileURLToPath(new URL('../../dashboard/server/main.ts', import.meta.url));
@@ -62,7 +64,14 @@ async function startUnderCompose(): Promise<DemoProcess> {
     'compose/demo.yml',
   ];
   const cwd = fileURLToPath(new URL('../..', import.meta.url));
-  const env = { ...process.env, AETHEL_TAG: 'ledger-test', AETHEL_PORTS: '0', LANG: 'en' };
+  const base = (await localBaseImage(await connectEngine())) ?? '';
+  const env = {
+    ...process.env,
+    AETHEL_BASE_IMAGE: base,
+    AETHEL_TAG: 'ledger-test',
+    AETHEL_PORTS: '0',
+    LANG: 'en',
+  };
   const compose = (...words: readonly string[]): string =>
     execFileSync('docker', [...project, ...words], { cwd, env, encoding: 'utf8', stdio: 'pipe' });
   const end = async (): Promise<string> => {
