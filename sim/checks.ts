@@ -303,11 +303,11 @@ export class Checks implements HostWatch {
       !this.#doubled.has(dotOf(record)) &&
       !this.#log.of(record.key).some((old) => isWrittenAnew(old.record, record));
     for (const one of this.#log.expected(record.key)) {
-      const [isKnown, pair] = [known.has(one.id), [nameOf(record), nameOf(one)]];
-      if (!isKnown && covers(record, one))
-        this.fail('safety', 'P5', `${pair.join(' replaces ')}, which its author did not know`);
-      if (isKnown && isStampedNow && knows(record, one) && !covers(record, one))
-        this.fail('safety', 'P5', `${pair.join(' loses against ')}, which its author knew`);
+      const [isKnown, isReplaced] = [known.has(one.id), covers(record, one)];
+      if (!isKnown && isReplaced)
+        this.fail('safety', 'P5', `${nameOf(record)} replaces ${nameOf(one)}, which its author did not know`);
+      if (isKnown && !isReplaced && isStampedNow && knows(record, one))
+        this.fail('safety', 'P5', `${nameOf(record)} loses against ${nameOf(one)}, which its author knew`);
     }
   }
 
