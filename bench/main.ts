@@ -10,6 +10,7 @@ import { compare } from './compare/suite.ts';
 import { failover } from './failover/suite.ts';
 import { ledger } from './ledger/suite.ts';
 import { plotRatios } from './plot.ts';
+import { proxy } from './proxy/suite.ts';
 import { describeMachine, renderTable, verdictOf } from './report.ts';
 import { withSandbox } from './sandbox.ts';
 import { scale } from './scale/suite.ts';
@@ -39,6 +40,7 @@ register(ledger);
 register(sync);
 register(start);
 register(scale);
+register(proxy);
 register(compare);
 await program.parseAsync();
 

@@ -74,6 +74,7 @@ export type { LabBackend, Network, NodeClock, NodeDisk, NodeState, Preparation }
 export type { ProcessStatus, StateChange, StateChecksums, StopReport } from './core/cluster.ts';
 
 // Parts for a cluster of containers.
+export { clockEnvironment, CLOCKS_DIRECTORY, fakedClock, lendClocks } from './backends/docker/clock.ts';
 export { cloneContainer, type Changes } from './backends/docker/clone.ts';
 export { ComposeCluster, type Replica } from './backends/docker/cluster.ts';
 export { NUMBER_LABEL, PROJECT_LABEL, SERVICE_LABEL, connectEngine } from './backends/docker/engine.ts';
@@ -89,6 +90,8 @@ export { Shell, attach } from './backends/docker/shell.ts';
 export { OWN_TRAFFIC, checkMatrix, type Reach } from './backends/matrix.ts';
 export { DIRECTORY_PREFIX, makeScratchDirectory, removeLabDirectory } from './backends/processes/run-file.ts';
 export { writeRunFile } from './backends/processes/run-file.ts';
+export { TcpProxy, type ProxyCounts } from './backends/proxy/proxy.ts';
+export type { Condition as LinkCondition } from './core/link.ts';
 export { Reaper } from './backends/reaper.ts';
 export { changeFiles } from './backends/state.ts';
 

@@ -14,7 +14,9 @@ const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,lab-
 /** Files that the lab reads at run time, by their name in the package. */
 const FILES = {
   'probe.pl': 'chaos/backends/docker/probe.pl',
-  'delay-proxy.pl': 'chaos/backends/docker/delay-proxy.pl',
+  'proxy-program.ts': 'chaos/backends/proxy/proxy-program.ts',
+  'proxy.ts': 'chaos/backends/proxy/proxy.ts',
+  'pipe.ts': 'chaos/backends/proxy/pipe.ts',
   'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',
   shipped: 'chaos/lattice/scenarios/shipped',
 };

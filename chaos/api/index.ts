@@ -8,6 +8,7 @@ export {
 } from './checks.ts';
 export { Lab } from './lab.ts';
 export type { Fault, LabBuilder, LabNode, Who } from './lab.ts';
+export type { Aim, Link, Moment, Way } from './link.ts';
 export type {
   CheckResult,
   Claims,

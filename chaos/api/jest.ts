@@ -1,6 +1,6 @@
 /**
  * `import 'aethel-chaos/jest'`: the checks as matchers, which must be awaited. It also closes each lab after the test
- * that started it, even if that timed out.
+ * that started it and its `afterEach`, even if that timed out, and removes shared projects after the last test.
  */
 import { AssertionError } from 'node:assert';
 import {
@@ -10,7 +10,7 @@ import {
   assertPasses,
   assertReachesStatus,
 } from './checks.ts';
-import { LabProcess } from './lab-process.ts';
+import { LabProcess, LabRun } from './lab-process.ts';
 import type { Fields } from './types.ts';
 
 /** `import 'aethel-chaos/jest'` adds these to `expect`. Await each. `toPass` is `assertPasses`, and so on. */
@@ -45,10 +45,14 @@ expect.extend({
   toReachStatus: matcherOf(assertReachesStatus, 'the node reached the status'),
 });
 
-let older: ReadonlySet<LabProcess> = new Set();
-beforeEach(() => void (older = new Set(LabProcess.running)));
-afterEach(() => closeAllBut(older), CLOSE_LIMIT_MS);
-afterAll(() => closeAllBut(new Set()), CLOSE_LIMIT_MS);
+// Jest runs this `afterEach` before those of the user, so it only notes which labs are due.
+let [older, due] = [new Set<LabRun>(), [] as readonly LabRun[]];
+beforeEach(async () => {
+  older = new Set(LabRun.open);
+  await closeAll(due);
+}, CLOSE_LIMIT_MS);
+afterEach(() => void (due = [...LabRun.open].filter((run) => !older.has(run))));
+afterAll(() => closeAll(LabProcess.running), CLOSE_LIMIT_MS);
 
 function matcherOf<Args extends unknown[]>(check: (...args: Args) => Promise<void>, passed: string) {
   return async (...args: Args): Promise<{ pass: boolean; message: () => string }> => {
@@ -62,6 +66,6 @@ function matcherOf<Args extends unknown[]>(check: (...args: Args) => Promise<voi
   };
 }
 
-async function closeAllBut(kept: ReadonlySet<LabProcess>): Promise<void> {
-  await Promise.all([...LabProcess.running].filter((one) => !kept.has(one)).map((one) => one.close()));
+async function closeAll(all: Iterable<LabRun | LabProcess>): Promise<void> {
+  await Promise.all(Array.from(all, (one) => one.close()));
 }

@@ -7,30 +7,85 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { IS_PACKAGED, whyNodeIsTooOld } from '../core/util/program.ts';
-import { hostOf } from '../workloads/custom/host.ts';
+import { hostOf, UNENDED } from '../workloads/custom/host.ts';
 import type { Invocation, Invoke } from '../workloads/custom/host.ts';
 import type { Extensions, NodeHandle } from '../workloads/custom/types.ts';
 import type { Call, CallbackResult, Commands, Reply } from './protocol.ts';
 
 const PROGRAM = IS_PACKAGED ? './session.mjs' : '../session/main.ts';
 
+/** One run in a lab's process. A shared project has one after the other. */
+export class LabRun {
+  /** those that have not been closed */
+  static readonly open = new Set<LabRun>();
+  /** the functions that faults of links ask about a request */
+  readonly predicates: ((context: { readonly text: string }) => boolean)[] = [];
+  readonly invoke: Invoke;
+  readonly progress: (line: string) => void;
+  readonly #process: LabProcess;
+  readonly #isShared: boolean;
+  #closing: Promise<void> | undefined;
+
+  /** @param extensions the lab calls them in this process */
+  constructor(
+    process: LabProcess,
+    isShared: boolean,
+    progress: (line: string) => void,
+    extensions: Extensions,
+  ) {
+    const functions = { ...extensions, predicates: this.predicates };
+    this.invoke = hostOf(functions, (name) => this.handleOf(name));
+    this.progress = progress;
+    this.#process = process;
+    this.#isShared = isShared;
+    process.run = this;
+    LabRun.open.add(this);
+  }
+
+  call: LabProcess['call'] = (command, ...args) =>
+    LabRun.open.has(this)
+      ? this.#process.call(command, ...args)
+      : Promise.reject(new Error('the lab is closed'));
+
+  handleOf(name: string): NodeHandle {
+    return {
+      name,
+      endpoint: (role) => this.call('endpoint', name, role ?? null),
+      exec: (command) => this.call('exec', name, command),
+      logs: () => this.call('logs', name),
+    };
+  }
+
+  /** Idempotent. @throws if something is left behind */
+  close(): Promise<void> {
+    const isKept = this.#isShared && LabProcess.running.has(this.#process);
+    const close = async (): Promise<void> => {
+      try {
+        await (isKept ? this.#process.call('end') : this.#process.close());
+      } finally {
+        LabRun.open.delete(this);
+      }
+    };
+    return (this.#closing ??= close());
+  }
+}
+
 export class LabProcess {
   /** those that have not ended */
   static readonly running = new Set<LabProcess>();
+  /** the latest one */
+  run: LabRun | undefined;
   readonly #child: ChildProcess;
   readonly #pending = new Map<
     number,
     (reply: { readonly value?: unknown; readonly error?: string }) => void
   >();
   readonly #ended: Promise<void>;
-  readonly #invoke: Invoke;
   readonly #callbacks = new Map<number, AbortController>();
   #closing: Promise<void> | undefined;
   #calls = 0;
 
-  /** @param extensions the lab calls them in this process */
-  constructor(progress: (line: string) => void, extensions: Extensions) {
-    this.#invoke = hostOf(extensions, (name) => this.handleOf(name));
+  constructor() {
     const refusal = whyNodeIsTooOld();
     if (refusal !== null) throw new Error(refusal);
     // Detached, or a terminal's Ctrl-C would also end the commands with which it cleans up.
@@ -41,7 +96,7 @@ export class LabProcess {
     });
     LabProcess.running.add(this);
     this.#child.on('message', (reply: Reply) => {
-      if ('progress' in reply) progress(reply.progress);
+      if ('progress' in reply) this.run?.progress(reply.progress);
       else if ('callback' in reply) void this.#callBack(reply.callback, reply.invocation);
       else this.#pending.get(reply.id)?.(reply);
     });
@@ -73,15 +128,6 @@ export class LabProcess {
     return value as Awaited<ReturnType<Commands[Name]>>;
   }
 
-  handleOf(name: string): NodeHandle {
-    return {
-      name,
-      endpoint: (role) => this.call('endpoint', name, role ?? null),
-      exec: (command) => this.call('exec', name, command),
-      logs: () => this.call('logs', name),
-    };
-  }
-
   /** Resolves when everything is removed. Idempotent. @throws if something is left behind */
   async close(): Promise<void> {
     this.#closing ??= LabProcess.running.has(this) ? this.call('close') : Promise.resolve();
@@ -93,7 +139,7 @@ export class LabProcess {
     if (invocation === undefined) return this.#callbacks.get(callback)?.abort();
     const giveUp = new AbortController();
     this.#callbacks.set(callback, giveUp);
-    const returned = await this.#invoke(invocation, giveUp.signal);
+    const returned = (await this.run?.invoke(invocation, giveUp.signal)) ?? UNENDED;
     this.#callbacks.delete(callback);
     this.#child.send({ callback, ...returned } satisfies CallbackResult, () => undefined);
   }

@@ -8,7 +8,8 @@
  *     await expect(lab).toPass();
  */
 import { merged } from './fields.ts';
-import { LabProcess } from './lab-process.ts';
+import { LabProcess, LabRun } from './lab-process.ts';
+import { Link } from './link.ts';
 import type { Request } from './protocol.ts';
 import type { Claims, Duration, Fields, Outcome, Plugin, Step, TargetFields } from './types.ts';
 import { outlineOf } from '../workloads/custom/host.ts';
@@ -58,7 +59,7 @@ export class Lab implements AsyncDisposable {
     return new LabBuilder({ subject: { target: file } });
   }
 
-  /** Containers that run already, by service. `use` must describe them. They run again when the lab ends. */
+  /** Containers that run already, by service. Their ports are those that they expose. They run again when the lab ends. */
   static containers(services: Readonly<Record<string, Container | readonly Container[]>>): LabBuilder {
     const idsOf = (given: Container | readonly Container[]): readonly string[] =>
       [given].flat().map((one) => (typeof one === 'string' ? one : one.getId()));
@@ -69,20 +70,17 @@ export class Lab implements AsyncDisposable {
   readonly nodes: readonly [LabNode, ...LabNode[]];
   /** decides which nodes a role means, and what clients do */
   readonly seed: number;
-  readonly #process: LabProcess;
+  readonly #run: LabRun;
   #outcome: Promise<Outcome> | undefined;
 
   /** Not public: `start` of a builder makes a lab. */
-  constructor(
-    process: LabProcess,
-    { nodes, seed }: { readonly nodes: readonly string[]; readonly seed: number },
-  ) {
-    this.#process = process;
+  constructor(run: LabRun, { nodes, seed }: { readonly nodes: readonly string[]; readonly seed: number }) {
+    this.#run = run;
     this.seed = seed;
     this.nodes = nodes.map((name): LabNode => ({
-      ...process.handleOf(name),
+      ...run.handleOf(name),
       lab: this,
-      status: (wanted) => process.call('status', name, wanted ?? null),
+      status: (wanted) => run.call('status', name, wanted ?? null),
     })) as [LabNode, ...LabNode[]];
   }
 
@@ -95,12 +93,24 @@ export class Lab implements AsyncDisposable {
 
   /** Waits until there is exactly one. @throws if the target has no `leader` probe */
   async leader(): Promise<LabNode> {
-    const name = await this.#process.call('leader');
+    const name = await this.#run.call('leader');
     if (name === null) throw new Error('the target has no `leader` probe');
     return this.node(name);
   }
 
-  /** Cuts these nodes off from all others. Clients still reach them. @param options `port`: the only role to cut */
+  /**
+   * The TCP traffic from one service or node to another. No address changes.
+   * @param from `test`: your own clients, which dial `endpoint()` or `url`. @param options `port`: the only role
+   */
+  link(from: Who, to: Who, { port }: { readonly port?: string } = {}): Link<Fault> {
+    const ends = { link: namesOf(to), from: namesOf(from), ...(port !== undefined && { ports: [port] }) };
+    return new Link(
+      (fields) => this.inject({ ...ends, ...fields }),
+      (predicate) => this.#run.predicates.push(({ text }) => Boolean(predicate(text))) - 1,
+    );
+  }
+
+  /** Cuts these nodes off from all others. The lab's clients still reach them. @param options `port`: the only role to cut */
   partition(
     who: Who,
     options: {
@@ -130,12 +140,12 @@ export class Lab implements AsyncDisposable {
 
   /**
    * Any fault, as a step of a scenario without its times: `{ 'power-loss': 'all' }`. Resolves when it is in force.
-   * Unless another one is in force, the clients first work undisturbed for two seconds.
+   * Unless another one is in force, the clients first work undisturbed for two seconds; in a shared project, for one.
    */
   async inject(step: Step): Promise<Fault> {
-    const { id, nodes } = await this.#process.call('inject', step);
+    const { id, nodes } = await this.#run.call('inject', step);
     let healing: Promise<void> | undefined;
-    const heal = (): Promise<void> => (healing ??= this.#process.call('heal', id));
+    const heal = (): Promise<void> => (healing ??= this.#run.call('heal', id));
     // `finish` heals all faults, and its outcome tells of those that are not proven.
     const dispose = (): Promise<void> =>
       (healing ?? this.#outcome) === undefined ? heal() : Promise.resolve();
@@ -144,7 +154,7 @@ export class Lab implements AsyncDisposable {
 
   /** Plays steps at their times, as in a scenario file. Resolves after the recovery from the last one. */
   play(steps: readonly Step[]): Promise<void> {
-    return this.#process.call('play', steps);
+    return this.#run.call('play', steps);
   }
 
   /**
@@ -152,12 +162,12 @@ export class Lab implements AsyncDisposable {
    * of claims call it. Idempotent.
    */
   finish(): Promise<Outcome> {
-    return (this.#outcome ??= this.#process.call('finish'));
+    return (this.#outcome ??= this.#run.call('finish'));
   }
 
   /** Removes everything that the lab has made. Before `finish`, nothing is judged. Idempotent. */
   close(): Promise<void> {
-    return this.#process.close();
+    return this.#run.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -169,8 +179,11 @@ export class Lab implements AsyncDisposable {
 export class LabBuilder {
   readonly #request: Request;
   readonly #extensions: Extensions;
+  /** the process with the shared project; null: each lab has its own */
+  readonly #shared: { process?: LabProcess } | null;
 
-  constructor(request: Request, extensions: Extensions = {}) {
+  constructor(request: Request, extensions: Extensions = {}, shared: { process?: LabProcess } | null = null) {
+    this.#shared = shared;
     this.#request = request;
     this.#extensions = extensions;
   }
@@ -221,6 +234,20 @@ export class LabBuilder {
     return this.#with({ prepareFor: [...(this.#request.prepareFor ?? []), ...steps] });
   }
 
+  /**
+   * The labs of the returned builder, and of those made from it, use one started project, one lab at a time. Each has
+   * its own verdict, and sees the data of the earlier ones. The project starts anew after a lab that did not pass, and
+   * for a builder with other fields. A recovery must last 1.5 s instead of 5. It takes no adapter and no plug-in.
+   */
+  shared(): LabBuilder {
+    return new LabBuilder({ ...this.#request, isShared: true }, this.#extensions, {});
+  }
+
+  /** Removes the shared project. `aethel-chaos/jest` does that after the last test, and so does the end of the process. */
+  async close(): Promise<void> {
+    await this.#shared?.process?.close();
+  }
+
   /** Only a plug-in may also run as processes, without Docker. */
   on(backend: 'containers' | 'processes'): LabBuilder {
     return this.#with({ backend });
@@ -246,11 +273,11 @@ export class LabBuilder {
     const { signal, progress = () => undefined } = options;
     signal?.throwIfAborted();
     const outline = outlineOf(this.#extensions);
-    const process = new LabProcess(progress, this.#extensions);
-    const close = (): Promise<void> => process.close().catch(() => undefined);
+    const run = new LabRun(this.#process(), this.#shared !== null, progress, this.#extensions);
+    const close = (): Promise<void> => run.close().catch(() => undefined);
     signal?.addEventListener('abort', () => void close(), { once: true });
     try {
-      return new Lab(process, await process.call('start', { ...this.#request, outline }));
+      return new Lab(run, await run.call('start', { ...this.#request, outline }));
     } catch (error) {
       await close();
       signal?.throwIfAborted();
@@ -258,8 +285,18 @@ export class LabBuilder {
     }
   }
 
+  #process(): LabProcess {
+    const shared = this.#shared ?? {};
+    if (shared.process === undefined || !LabProcess.running.has(shared.process))
+      shared.process = new LabProcess();
+    const { run } = shared.process;
+    if (run && LabRun.open.has(run))
+      throw new TypeError('a shared project has one lab at a time; close the other one');
+    return shared.process;
+  }
+
   #with(changes: Partial<Request>): LabBuilder {
-    return new LabBuilder({ ...this.#request, ...changes }, this.#extensions);
+    return new LabBuilder({ ...this.#request, ...changes }, this.#extensions, this.#shared);
   }
 
   #extended(kind: keyof Extensions, name: string, added: unknown): LabBuilder {
@@ -268,7 +305,11 @@ export class LabBuilder {
     const extensions = this.#extensions;
     if (Object.hasOwn(extensions[kind] ?? {}, name))
       throw new TypeError(`${name} is among the ${kind} already`);
-    return new LabBuilder(this.#request, { ...extensions, [kind]: { ...extensions[kind], [name]: added } });
+    return new LabBuilder(
+      this.#request,
+      { ...extensions, [kind]: { ...extensions[kind], [name]: added } },
+      this.#shared,
+    );
   }
 }
 

@@ -19,6 +19,8 @@ export interface Request {
   readonly backend?: 'containers' | 'processes';
   readonly seed?: number;
   readonly resultsIn?: string;
+  /** the project outlives this run, if that passes */
+  readonly isShared?: boolean;
 }
 
 export interface Commands {
@@ -38,7 +40,9 @@ export interface Commands {
   ): Promise<{ readonly exitCode: number; readonly output: string }>;
   logs(node: string): Promise<string>;
   finish(): Promise<Outcome>;
-  /** Ends the run without a verdict, and then the process. */
+  /** Ends the run without a verdict. Another `start` may follow. */
+  end(): Promise<void>;
+  /** Ends the run, removes a shared project, and ends the process. */
   close(): Promise<void>;
 }
 
@@ -61,7 +65,7 @@ export interface CallbackResult extends Returned {
 /** The text of a failure: what is wrong, and how to look at it again. */
 export function describe(
   lines: readonly string[],
-  { seed, report }: Pick<Outcome, 'seed' | 'report'>,
+  { diagnosis, seed, report }: Pick<Outcome, 'diagnosis' | 'seed' | 'report'>,
 ): string {
-  return [...lines, `seed: ${seed}`, `report: ${report}`].join('\n');
+  return [...lines, ...diagnosis, `seed: ${seed}`, `report: ${report}`].join('\n');
 }

@@ -25,7 +25,7 @@ export interface Step {
 type OfData = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';
 type OfBank = 'conservation' | 'linearizable-bank';
 
-type OfItems = 'no-lost-items' | 'no-duplicates' | 'graceful-stop';
+type OfItems = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed';
 type OfTime = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
 
 /** `false` withdraws a claim of the target. The name of a check of your own takes the time for which it is repeated. */
@@ -67,6 +67,8 @@ export interface Service {
   readonly ready?: Probe;
   /** the directory with its data */
   readonly disk?: string;
+  /** the services that it dials; default: as its `depends_on` */
+  readonly 'depends-on'?: readonly string[];
   readonly 'may-restart'?: boolean;
 }
 
@@ -109,6 +111,8 @@ export interface Outcome {
   /** why no passed check counts: an unproven fault, a run that ended early, something left behind */
   readonly doubts: readonly string[];
   readonly checks: readonly CheckResult[];
+  /** why calls failed, and what each node has logged since the first fault and never before; as lines */
+  readonly diagnosis: readonly string[];
   readonly seed: number;
   /** the path of report.html. The history and the evidence lie beside it */
   readonly report: string;

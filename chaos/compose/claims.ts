@@ -1,6 +1,9 @@
 /** What a target file, its scenarios and its gate may claim. */
 import { z } from 'zod';
 import { claimsOf, exceptSchema } from '../core/scenario/file.ts';
+import { judged, unknown } from '../core/checker.ts';
+import type { Checker } from '../core/checker.ts';
+import { eventType, ShortText } from '../core/history/op.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { Budget, Name } from '../core/util/files.ts';
 import type { Workload } from '../core/workload.ts';
@@ -25,6 +28,35 @@ export const RECOVERY_CHECKS: Workload = {
   open: () => null,
 };
 
+/** The victims of the faults that hit no needed node. */
+export const UNNEEDED = eventType('lab', 'unneeded', z.array(ShortText).readonly());
+
+const needed: Checker = {
+  name: 'needed',
+  claim: 'the calls need the services that had faults',
+  begin: () => {
+    let names: readonly string[] = [];
+    return {
+      add: (op) => void (UNNEEDED.is(op) && (names = op.value)),
+      verdict: () =>
+        names.length === 0
+          ? judged([], 'no fault hit only services that the calls left alone')
+          : unknown(
+              `no call needed ${names.join(', ')}, so faults there prove nothing. Point \`steady\` at a page that ` +
+                'uses it, or add such a call to a workload. The claim `needed: false` switches this off',
+            ),
+    };
+  },
+};
+
+/** The workload of ./needed.ts, without its clients. */
+export const NEEDED_CHECKS: Workload = {
+  name: 'needed',
+  claims: { needed: z.boolean().optional().describe('each fault hits a service that the calls need') },
+  checkers: (claims) => ('needed' in claims ? [needed] : []),
+  open: () => null,
+};
+
 /** The adapter's workload, without its clients. @param whyNot why the target cannot test a claim; null: it can */
 export function adapterChecks(whyNot = (_claim: string): string | null => null): Workload {
   const schemaOf = (problem: string | null) =>
@@ -39,7 +71,10 @@ export function adapterChecks(whyNot = (_claim: string): string | null => null):
 }
 
 /** The workloads of every target file, without clients and without a user's own checks. */
-export const { workloads: WORKLOADS } = judging({ workloads: [RECOVERY_CHECKS, adapterChecks()] }, {});
+export const { workloads: WORKLOADS } = judging(
+  { workloads: [RECOVERY_CHECKS, NEEDED_CHECKS, adapterChecks()] },
+  {},
+);
 
 /** `false` withdraws a claim. `except` does the same with a reason. */
 export const CLAIMS = claimsOf({ workloads: WORKLOADS });

@@ -3,13 +3,23 @@ import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { ComposeCluster } from '../backends/docker/cluster.ts';
 import type { Replica } from '../backends/docker/cluster.ts';
+import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from '../backends/docker/clock.ts';
 import { labelsOf } from '../backends/docker/engine.ts';
 import type { Inspection } from '../backends/docker/engine.ts';
 import { localBaseImage } from '../backends/docker/image.ts';
 import type { NetworkHooks } from '../backends/docker/network/network.ts';
+import { standingProxies } from '../backends/docker/network/proxied.ts';
+import type { StableEndpoint } from '../backends/docker/network/proxied.ts';
+import { TcpProxy } from '../backends/proxy/proxy.ts';
+import { preparationFor } from '../core/fault-kind.ts';
+import type { FaultSpec } from '../core/fault-spec.ts';
+import { isTcp } from '../core/util/port.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
+import { lacksInContainer, lacksInProject } from './abilities.ts';
+import type { Lacks } from './abilities.ts';
 import { withDisks, withVolumes } from './disks.ts';
 import { endOfLog } from '../core/cluster.ts';
-import type { Death } from '../core/cluster.ts';
+import type { Capability, CloseReport, Death } from '../core/cluster.ts';
 import { FaultError } from '../core/fault.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { allOrFirstError } from '../core/util/settle.ts';
@@ -24,7 +34,7 @@ import type { Probe } from './probe.ts';
 import { copyOf, readProject } from './project.ts';
 import type { Project } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
-import { environmentOf, nodeNameOf, servesClients } from './target.ts';
+import { dependenciesOf, environmentOf, nodeNameOf, nodeNamesOf, servesClients } from './target.ts';
 import type { Description } from './target.ts';
 import type { Variables } from './template.ts';
 
@@ -33,11 +43,10 @@ export interface TargetClusterOptions {
   readonly variables: Variables;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
-  /** The services that name a disk get one that the lab can fill up or cut the power of. */
-  readonly hasDisks: boolean;
+  /** The faults that are planned. Some need disks, clocks or proxies from the start. */
+  readonly specs: readonly FaultSpec[];
   /** Gets the project's settings before anything is built or started. */
   readonly onProject?: (project: Project) => void;
-  /** Not called for a service that may restart. */
   readonly died?: (death: Death) => void;
 }
 
@@ -53,7 +62,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   readonly variables: Variables;
   /** Until the first fault, a node that ends with 0 is a job and has not crashed. */
   hasFaults = false;
+  readonly stableEndpoints: StableEndpoint[] = [];
   readonly #options: TargetClusterOptions;
+  /** by node, of those that were prepared for a clock of their own */
+  readonly #clocks = new Map<string, Lacks>();
   /** Before that, a service may well exit until those that it needs are there. */
   #isOpen = false;
   #project: Project | undefined;
@@ -75,14 +87,47 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     return this.nodes.filter(({ service }) => servesClients(service, this.target));
   }
 
+  get dependencies(): readonly (readonly [from: string, to: string])[] {
+    const { target } = this;
+    return dependenciesOf({ ...target, project: this.#project }).flatMap(([from, to]) =>
+      nodeNamesOf(from, target).flatMap((one) =>
+        nodeNamesOf(to, target).map((other) => [one, other] as const),
+      ),
+    );
+  }
+
+  override lacks(capability: Capability, names: readonly string[] = []): string | null {
+    const unprepared: Lacks = { clock: 'it was started without a clock of its own; a test needs prepareFor' };
+    for (const { name, serviceName } of this.nodes.filter((node) => names.includes(node.name))) {
+      const ofProject = this.#project && lacksInProject(serviceName, this.#project);
+      const why = ofProject?.[capability] ?? (this.#clocks.get(name) ?? unprepared)[capability];
+      if (why !== undefined) return `${name}: ${why}`;
+    }
+    return super.lacks(capability);
+  }
+
   /** Call `close` also when this fails. @throws BadFileError */
   async open(): Promise<void> {
-    const { hasDisks, signal, progress } = this.#options;
-    if (this.target.containers !== undefined) {
-      await this.adopt(this.target.containers);
-      this.#isOpen = true;
-      return;
-    }
+    if (this.target.containers === undefined) await this.#start();
+    else await this.adopt(this.target.containers);
+    for (const node of this.nodes)
+      for (const role of Object.keys(node.ports).filter((one) => isTcp(node.ports[one] ?? 0))) {
+        const proxy = new TcpProxy(() => node.endpoint(role));
+        const isOfReplica = this.servers.length > 1 && this.servers.includes(node);
+        this.stableEndpoints.push({ node: node.name, role, proxy, isOfReplica });
+        await proxy.listen();
+      }
+    this.#isOpen = true;
+  }
+
+  override async close(): Promise<CloseReport> {
+    await Promise.all(this.stableEndpoints.map(({ proxy }) => proxy.close()));
+    return super.close();
+  }
+
+  async #start(): Promise<void> {
+    const { specs, signal, progress } = this.#options;
+    const hasDisks = preparationFor(BUILT_IN_FAULTS, specs).disks !== undefined;
     const env = await this.#environment();
     const project = await readProject(this.target, this.project, { env, signal });
     this.#options.onProject?.(project);
@@ -94,14 +139,23 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     });
     const copy = await withCopiedMounts(copyOf(project, this.target, labelsOf(this.runId)), copier);
     const isolated = withVolumes(copy, this.target);
+    const proxied = this.#proxied();
+    if (proxied.length > 0)
+      await this.rules.enforce(
+        standingProxies(({ serviceName }) => proxied.includes(serviceName)),
+        true,
+      );
+    const isLeaf = (name: string): boolean => project.services[name]?.depends_on === undefined;
     progress('building and starting the project');
     await this.up({
       files: [],
       override: hasDisks ? await withDisks(isolated, this.target, this.disks) : isolated,
       env,
       builds: true,
+      first: proxied.length === 0 ? undefined : proxied.filter(isLeaf),
       beforeStart: async () => {
         if (hasDisks) await allOrFirstError(this.nodes.map((node) => this.#findDisk(node)));
+        await this.#lendClocks();
       },
       signal,
     }).catch(async (error: unknown) => {
@@ -109,7 +163,6 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       await refuseUnfit(project, this.target);
       throw error;
     });
-    this.#isOpen = true;
   }
 
   /** How much longer than usual the nodes may take to get ready: the longest `start_period` of their health checks. */
@@ -194,6 +247,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   protected override networkHooks(): NetworkHooks {
     return {
       whyNot: (spec) => whyNotOnNetworks(spec, networksOf({ ...this.target, project: this.#project })),
+      endpoints: this.stableEndpoints,
     };
   }
 
@@ -204,7 +258,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
         throw new BadFileError(`compose created ${found.length} of ${serviceName}, not ${service.replicas}`);
       const onDeath = (death: Death): void => {
         const isJob = death.exitCode === 0 && !this.hasFaults;
-        if (this.#isOpen && !isJob && service['may-restart'] !== true) this.#options.died?.(death);
+        if (this.#isOpen && !isJob)
+          this.#options.died?.({ ...death, ...(service['may-restart'] && { isExcused: true }) });
       };
       return found.map(
         ({ id, number }) =>
@@ -216,6 +271,39 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
           }),
       );
     });
+  }
+
+  /** The services that planned faults of this kind name. A fault of the leader may hit any of its replicas. */
+  #victimsOf(kind: string): readonly string[] {
+    const named = this.#options.specs.flatMap((spec) => (spec.kind === kind ? (spec.nodes ?? []) : []));
+    return Object.keys(this.target.services).filter((service) =>
+      nodeNamesOf(service, this.target).some((node) => named.includes(node)),
+    );
+  }
+
+  /** The services that get a proxy from the start. A later one must reset their connections to get into the path. */
+  #proxied(): readonly string[] {
+    const { target } = this;
+    const dialled = dependenciesOf({ ...target, project: this.#project }).map(([, to]) => to);
+    const isMeant = ([name, service]: [string, Description['services'][string]]): boolean =>
+      this.#victimsOf('latency').length > 0 ||
+      this.#victimsOf('link').includes(name) ||
+      (target.isOpenEnded === true && (dialled.includes(name) || !servesClients(service, target)));
+    const listening = Object.entries(target.services).filter(([, { ports }]) =>
+      Object.values(ports).some(isTcp),
+    );
+    return listening.filter(isMeant).map(([name]) => name);
+  }
+
+  async #lendClocks(): Promise<void> {
+    const volume = `${this.project}-clocks`;
+    const victims = this.nodes.filter(({ serviceName }) => this.#victimsOf('clock').includes(serviceName));
+    if (victims.length > 0) await lendClocks(this.engine, this.runId, volume);
+    for (const node of victims) {
+      this.#clocks.set(node.name, await lacksInContainer(this.engine.container.getById(node.id)));
+      if (this.lacks('clock', [node.name]) === null)
+        await node.recreate({ env: clockEnvironment(node.name), volumes: { [CLOCKS_DIRECTORY]: volume } });
+    }
   }
 
   /** A named volume is on a disk already. A replica's own volume is replaced by one that is. */

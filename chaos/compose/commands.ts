@@ -12,14 +12,20 @@ import { EXIT_CODES } from '../core/verdict.ts';
 import { FILES, RunUnreadableError } from '../core/run/run-directory.ts';
 import { jsonSchemaOf } from '../core/scenario/file.ts';
 import { ANY_TARGET } from './schema.ts';
-import { readCheckedTarget } from './open.ts';
+import { importTarget, isTargetModule } from '../core/target-module.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
+import { readChecked, targetOf } from './open.ts';
 import { scaffold } from './scaffold.ts';
 import { TargetFile } from './target.ts';
 import type { Op } from '../core/history/op.ts';
 
 /** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
 export async function checkTarget(file: string): Promise<number> {
-  const { gate } = await readCheckedTarget(file);
+  const description = isTargetModule(file) ? null : await readChecked(file);
+  const { gate } = description === null ? await importTarget(file) : targetOf(description);
+  for (const [service, lacks] of Object.entries(description?.lacks ?? {}))
+    for (const { name, needs } of BUILT_IN_FAULTS)
+      if (needs && lacks[needs]) console.log(`${service} takes no ${name}: ${lacks[needs]}`);
   const names = gate.map(({ scenario }) => scenario.name);
   addToJson({ target: file, experiments: names });
   console.log(`${file} is valid. Its experiments: ${names.join(', ') || 'none'}`);

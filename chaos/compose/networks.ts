@@ -9,12 +9,14 @@ import { holdsGrudge } from '../core/grudges.ts';
 import { isTcp } from '../core/util/port.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { networkOwnerOf } from './project.ts';
-import { nodeNameOf } from './target.ts';
+import { nodeNameOf, nodeNamesOf } from './target.ts';
 import type { Description } from './target.ts';
 
 interface Networks {
   /** the roles of the UDP ports */
   readonly udpRoles: readonly string[];
+  /** by node: the roles of the TCP ports in its network */
+  readonly tcpRoles: ReadonlyMap<string, readonly string[]>;
   /** for each node without a network of its own: whose network it uses; null: none */
   readonly owners: ReadonlyMap<string, string | null>;
 }
@@ -23,20 +25,25 @@ interface Networks {
 export function networksOf({ services, project }: Pick<Description, 'services' | 'project'>): Networks {
   const ports = Object.values(services).flatMap((service) => Object.entries(service.ports));
   const owners = new Map<string, string | null>();
-  for (const [name, service] of Object.entries(services)) {
+  for (const name of Object.keys(services)) {
     const owner = project === undefined ? name : networkOwnerOf(name, project);
     if (owner === name) continue;
     const listed = owner === null ? undefined : services[owner];
     // Compose joins the first replica.
     const node = owner !== null && listed !== undefined ? nodeNameOf(owner, listed, 1) : owner;
-    for (let number = 1; number <= service.replicas; number += 1)
-      owners.set(nodeNameOf(name, service, number), node);
+    for (const sharer of nodeNamesOf(name, { services })) owners.set(sharer, node);
   }
-  return { udpRoles: ports.flatMap(([role, port]) => (isTcp(port) ? [] : role)), owners };
+  const tcpRoles = new Map<string, readonly string[]>();
+  for (const [name, service] of Object.entries(services))
+    for (const owner of nodeNamesOf(name, { services }).map((node) => owners.get(node) ?? node)) {
+      const roles = Object.entries(service.ports).flatMap(([role, port]) => (isTcp(port) ? role : []));
+      tcpRoles.set(owner, [...(tcpRoles.get(owner) ?? []), ...roles]);
+    }
+  return { udpRoles: ports.flatMap(([role, port]) => (isTcp(port) ? [] : role)), tcpRoles, owners };
 }
 
 /** @returns null if the fault is possible in these networks */
-export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, owners }: Networks): string | null {
+export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, tcpRoles, owners }: Networks): string | null {
   const needs = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
   if (!NETWORK_CAPABILITIES.some((one) => one === needs)) return null;
   const node = namedBy(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
@@ -46,6 +53,11 @@ export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, owners }: Networks
       ? `${node} has no network to disturb; kill or freeze it instead`
       : `${node} uses the network of ${owner}; list ${owner} in the target and aim the fault at it, which hits both`;
   }
+  const closed =
+    spec.kind === 'link'
+      ? spec.nodes?.find((name) => tcpRoles.get(name)?.some((one) => coversPort(spec, one)) === false)
+      : undefined;
+  if (closed !== undefined) return `${closed} has no such TCP port in the target, so nothing can dial it`;
   const role = spec.kind === 'latency' ? udpRoles.find((one) => coversPort(spec, one)) : undefined;
   return role === undefined
     ? null

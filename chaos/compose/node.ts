@@ -2,7 +2,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { ContainerNode } from '../backends/docker/node.ts';
 import type { NodeModules, NodeOptions } from '../backends/docker/node.ts';
-import type { Answer } from '../core/cluster.ts';
+import { fakedClock } from '../backends/docker/clock.ts';
+import type { StableEndpoint } from '../backends/docker/network/proxied.ts';
+import type { Answer, Endpoint, NodeClock } from '../core/cluster.ts';
+import { lastWordsIn } from '../core/run/diagnosis.ts';
 import { isTcp, numberOf } from '../core/util/port.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { FaultError } from '../core/fault.ts';
@@ -15,14 +18,26 @@ import type { Service, Description } from './target.ts';
 type TargetModules = NodeModules & {
   readonly target: Description;
   readonly nodes: readonly TargetNode[];
+  readonly stableEndpoints: readonly StableEndpoint[];
   trouble(node: TargetNode, probe: Probe, timeoutMs?: number): Promise<string | null>;
 };
 
 /** The engine's default. */
 const HEALTH_TIMEOUT_MS = 30_000;
+/** `date` must see what the node's programs see, so each of them must have loaded the library. */
+const TIME = `for p in /proc/[0-9]*; do grep -qs 'docker-init\\|tini\\|dumb-init' $p/comm || ! grep -qs . $p/maps ||
+  grep -qs faketime $p/maps || ! [ -e $p/maps ] || exit 1; done; date +%s%3N`;
+/** A command takes this long on a busy machine. */
+const TIME_ERROR_MS = 1_000;
 
 export class TargetNode extends ContainerNode implements Asked {
   readonly service: Service;
+  /** A process that starts later has another drift, so no command could prove one. */
+  readonly clock: NodeClock = {
+    ...fakedClock(this, async () => Number(await this.inside(TIME)) || null),
+    errorMs: TIME_ERROR_MS,
+    canDrift: false,
+  };
   readonly #cluster: TargetModules;
 
   constructor(cluster: TargetModules, service: Service, options: Omit<NodeOptions, 'ports'>) {
@@ -44,7 +59,13 @@ export class TargetNode extends ContainerNode implements Asked {
   }
 
   override get clientRole(): string {
-    return this.#cluster.target.clients.port;
+    const { port } = this.#cluster.target.clients;
+    return Object.hasOwn(this.ports, port) ? port : super.clientRole;
+  }
+
+  stableEndpoint(role = this.clientRole): Endpoint {
+    const found = this.#cluster.stableEndpoints.find((one) => one.node === this.name && one.role === role);
+    return found === undefined ? this.endpoint(role) : { host: '127.0.0.1', port: found.proxy.port };
   }
 
   /** Only while it is frozen. Whether it gets ready after a fault is a finding about the target, not evidence. */
@@ -73,6 +94,10 @@ export class TargetNode extends ContainerNode implements Asked {
   async listens(role = this.clientRole): Promise<boolean> {
     // The kernel of a frozen node still accepts connections.
     return this.state !== 'frozen' && this.#isAnyOpen([this.ports[role] ?? 0]);
+  }
+
+  protected override lastWords(log: string): string {
+    return lastWordsIn(log);
   }
 
   async #isAnyOpen(ports: readonly Service['ports'][string][]): Promise<boolean> {

@@ -65,7 +65,7 @@ export async function observe(
   const cluster = new TargetCluster(
     engine,
     { ...target, services },
-    { ...options, runId: newRunId(), variables: target.variables, hasDisks: false },
+    { ...options, runId: newRunId(), variables: target.variables, specs: [] },
   );
   try {
     await cluster.open();

@@ -4,17 +4,18 @@ import { inspect } from 'node:util';
 import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { ensureFaultsImage } from '../backends/docker/image.ts';
-import { preparationFor } from '../core/fault-kind.ts';
 import { REDACTED } from '../core/util/secrets.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Opened, OpenOptions, Target } from '../core/target.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
-import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { claimsOf } from '../core/scenario/file.ts';
 import { TargetCluster } from './cluster.ts';
 import { schemaOf } from './schema.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
-import { readProject } from './project.ts';
+import { newRunId } from '../core/run/run-directory.ts';
+import { lacksInImage, lacksInProject } from './abilities.ts';
+import type { Lacks } from './abilities.ts';
+import { builtImageOf, readProject } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
 import { randomScenario, readGate, readScenario } from './scenarios.ts';
 import { environmentOf, readDescription, scaled } from './target.ts';
@@ -27,14 +28,28 @@ export async function readTarget(file: string): Promise<Target> {
   return isTargetModule(file) ? importTarget(file) : targetOf(await readDescription(file));
 }
 
-/** Also reads the compose files, which say which nodes have no network of their own. @throws BadFileError */
+/** As `readTarget`, with `readChecked`. @throws BadFileError */
 export async function readCheckedTarget(file: string): Promise<Target> {
-  if (isTargetModule(file)) return importTarget(file);
+  return isTargetModule(file) ? importTarget(file) : targetOf(await readChecked(file));
+}
+
+/** Also reads the compose files, and looks at the images: they rule out some faults. @throws BadFileError */
+export async function readChecked(file: string): Promise<Description> {
   const description = await readDescription(file);
   const env = environmentOf(description, { ...description.variables, secret: 'secret' });
   const project = await readProject(description, 'check', { env });
   await refuseUnfit(project, description);
-  return targetOf({ ...description, project });
+  const engine = await connectEngine().catch(() => null);
+  const lacks: Record<string, Lacks> = {};
+  for (const name of Object.keys(description.services)) {
+    const { image = '', build } = project.services[name] ?? {};
+    const own = build === undefined ? image : builtImageOf(description, name);
+    lacks[name] = {
+      ...(engine && (await lacksInImage(engine, own, newRunId()))),
+      ...lacksInProject(name, project),
+    };
+  }
+  return { ...description, project, lacks };
 }
 
 /** @param stableMs see `recoveryWorkload`. @throws BadFileError */
@@ -70,7 +85,7 @@ async function open(description: Description, options: OpenOptions): Promise<Ope
   const cluster = new TargetCluster(engine, description, {
     runId,
     variables,
-    hasDisks: preparationFor(BUILT_IN_FAULTS, specsOf(schedule)).disks !== undefined,
+    specs: specsOf(schedule),
     signal,
     progress,
     died: options.died,

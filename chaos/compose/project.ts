@@ -122,8 +122,7 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
       name: `${project.name}_${name}`,
       labels: { ...one.labels, ...labels },
     }));
-  // A build must not replace an image of the user's. Other services may run the same image.
-  const builtAs = (name: string): string => `aethel-target/${target.name}-${name.toLowerCase()}`;
+  // Other services may run the image that one builds.
   const builders = Object.entries(project.services).filter(([, { build }]) => build !== undefined);
   const services = mapValues(project.services, (service, name) => {
     const {
@@ -147,7 +146,7 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
     return {
       ...rest,
       ...(build !== undefined && { build: building }),
-      ...(builder !== undefined && { image: builtAs(builder) }),
+      ...(builder !== undefined && { image: builtImageOf(target, builder) }),
       ...(fixed !== undefined && aliased(rest['networks'], fixed)),
       // Drop the user's labels: with them, a proxy on this machine could send real requests to the copy.
       labels,
@@ -160,6 +159,11 @@ export function copyOf(project: Project, target: Copied, labels: Readonly<Record
     };
   });
   return { ...project, services, networks: renamed(project.networks), volumes: renamed(project.volumes) };
+}
+
+/** A build must not replace an image of the user's. */
+export function builtImageOf(target: Pick<Copied, 'name'>, service: string): string {
+  return `aethel-target/${target.name}-${service.toLowerCase()}`;
 }
 
 /** Other services may know a container by its fixed name. */

@@ -12,7 +12,7 @@ import type { Claims } from '../core/history/properties.ts';
 import { LimitExceededError } from '../core/lab.ts';
 import type { Lab } from '../core/lab.ts';
 import { errorMessage } from '../core/util/error-message.ts';
-import { pollProblem } from '../core/util/poll.ts';
+import { poll } from '../core/util/poll.ts';
 import type { Clients, FaultWatch, Injection, Workload } from '../core/workload.ts';
 import { isService, operationOf } from '../workloads/adapter/adapter-lines.ts';
 import { isCustom } from '../workloads/custom/history.ts';
@@ -23,8 +23,8 @@ import { Serving } from './serving.ts';
 /** Guesses, all generous: a timeout should mean a broken target, not a slow machine. */
 const RECOVERY_LIMIT_MS = 60_000;
 const STABLE_MS = 5_000;
-/** How long clients continue after the last recovery. */
-const AFTERMATH_MS = 2_000;
+/** How long clients continue after the last recovery, as a share of the stable time. */
+const AFTERMATH = 0.4;
 const LOOK_EVERY_MS = 200;
 
 /** @param stableMs how long the nodes must keep serving after a fault to count as recovered */
@@ -96,7 +96,7 @@ class Recovery implements Clients {
   }
 
   async coolDown(): Promise<void> {
-    await this.#lab.time.wait(AFTERMATH_MS, this.#lab.signal);
+    await this.#lab.time.wait(AFTERMATH * this.#stableMs, this.#lab.signal);
     await this.beforeRound();
   }
 
@@ -113,11 +113,10 @@ class Recovery implements Clients {
 
   /** @param readyAt since when all nodes are known to be ready. @returns since when they serve as before */
   async #awaitRecovery(readyAt: number | null): Promise<number> {
-    const limitMs = Math.max(
-      RECOVERY_LIMIT_MS + (await this.#cluster.startPeriodMs()),
-      this.#cluster.target['start-limit'] ?? 0,
-      budgetOf(this.#claims, 'recovery') ?? 0,
-    );
+    const usualMs = RECOVERY_LIMIT_MS + (await this.#cluster.startPeriodMs());
+    // Beyond its budget, the claim is broken whatever follows.
+    const limitMs =
+      budgetOf(this.#claims, 'recovery') ?? Math.max(usualMs, this.#cluster.target['start-limit'] ?? 0);
     let backAt = 0;
     const whyNotBack = async (): Promise<string | null> => {
       const notReady = await this.#whyNotReady();
@@ -129,15 +128,21 @@ class Recovery implements Clients {
       return null;
     };
     const { signal } = this.#lab;
-    const problem = await pollProblem(whyNotBack, {
-      everyMs: LOOK_EVERY_MS,
-      budgetMs: limitMs + this.#stableMs,
-      signal,
-    });
+    let problem = null as string | null;
+    const isOver = async (): Promise<true | null> =>
+      (problem = await whyNotBack()) === null || (await this.#hasLostNode()) || null;
+    await poll(isOver, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs + this.#stableMs, signal });
     if (problem === null) return (this.#recoveredAt = backAt);
     this.#measureRecovery(Infinity);
     const what = `the recovery from fault ${this.#lastFault.id}`;
     throw new LimitExceededError(what, limitMs, problem.slice(0, 500));
+  }
+
+  /** No fault is in force, so only a restart policy could bring back a node that has exited. */
+  async #hasLostNode(): Promise<boolean> {
+    for (const node of this.#cluster.nodes)
+      if (!node.isUp && (await node.inspect()).State.Status === 'exited') return true;
+    return false;
   }
 
   #measureRecovery(recoveredAt: number): void {

@@ -137,9 +137,15 @@ export function draftOf(
     const role = isUdp ? `udp-${number}` : (ROLES[number] ?? `${probe?.http ? 'http' : 'port'}-${number}`);
     return [isFront ? 'client' : role, isUdp ? `${number}/udp` : number];
   };
+  const canBeDialled = (one: Surveyed): boolean => hasNetwork(one) && one.ports.some(({ isUdp }) => !isUdp);
+  const dialledBy = ({ name: own, calls }: Surveyed): readonly string[] =>
+    listed.flatMap((one) =>
+      one.name !== own && calls.includes(one.name) && canBeDialled(one) ? one.name : [],
+    );
   const describe = (one: Surveyed): object => ({
     replicas: one.replicas,
     ports: Object.fromEntries(hasNetwork(one) ? one.ports.map((port) => entryOf(one, port)) : []),
+    ...(dialledBy(one).length > 0 && { 'depends-on': dialledBy(one) }),
     ...(restarts(one) && { 'may-restart': true }),
   });
   const probe = isHarmless(front.port.probe?.http ?? '', project) ? front.port.probe : undefined;
@@ -159,13 +165,22 @@ export function draftOf(
     restarts(one) ? { crash: nodeOf(one) } : { kill: nodeOf(one), for: '3s' },
   );
   const hasPeers = services.filter(hasNetwork).length > 1 || front.service.replicas > 1;
-  const cut = listed.find((one) => busy?.includes(one.name) ?? hasPeers);
-  if (cut === undefined && hasPeers)
+  const dependencies = listed.filter(
+    (one) =>
+      stemOf(one) !== stemOf(front.service) && listed.some((other) => dialledBy(other).includes(one.name)),
+  );
+  const links = dependencies.map(({ name }) => ({ link: name, 'black-hole': true, for: '3s' }));
+  const cut = links.length > 0 ? undefined : listed.find((one) => busy?.includes(one.name) ?? hasPeers);
+  if (cut === undefined && hasPeers && links.length === 0)
     tell('no cut: the services exchanged no packets while a client was asking');
   const experiment = {
     name: 'first',
-    hypothesis: `The project serves again after each service was killed${cut ? ', and after a cut' : ''}.`,
-    steps: [...kills.toReversed(), ...(cut === undefined ? [] : [{ isolate: nodeOf(cut), for: '5s' }])],
+    hypothesis: `The project serves again after each service was killed${cut || links.length > 0 ? ', and after a cut' : ''}.`,
+    steps: [
+      ...kills.toReversed(),
+      ...links.toReversed(),
+      ...(cut === undefined ? [] : [{ isolate: nodeOf(cut), for: '5s' }]),
+    ],
   };
   return { target, experiment };
 }
@@ -176,10 +191,10 @@ const GUESSED_HEAD = `# A guess from the files alone. Do not list jobs. Check tw
 #   ports    the lab proves a cut by probing these, so list all on which the services talk to each other
 `;
 const STEADY_HEAD = `#   steady   should fail when your users would notice:
-#            a page that needs the database is better than /health
+#            a page that needs the database is better than /health; faults of services that it does not need prove nothing
 #            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
 `;
-const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, loss, latency or dns.
+const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, link, loss, latency or dns.
 # Each waits for the recovery from the one before. With \`at: 3s\`, it may overlap instead.
 # To limit outages, add: claims: { availability: 5s }
 `;

@@ -1,6 +1,8 @@
 /** What a target file adds to the scenario format: its services, its claims and its variables. */
 import { preparationFor } from '../core/fault-kind.ts';
 import { OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
+import { namedBy } from '../core/fault-spec.ts';
+import type { FaultSpec } from '../core/fault-spec.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import type { TargetSchema } from '../core/scenario/target-schema.ts';
@@ -10,7 +12,8 @@ import { adapterWorkload } from './adapter-workload.ts';
 import { recoveryWorkload } from './recovery.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { networksOf, whyNotOnNetworks } from './networks.ts';
-import { nodeNameOf, scaled, servesClients } from './target.ts';
+import { neededWorkload } from './needed.ts';
+import { dependenciesOf, nodeNamesOf, scaled, servesClients } from './target.ts';
 import type { Description } from './target.ts';
 
 /** The part that all target files share. */
@@ -28,7 +31,11 @@ export function schemaOf(description: Description, stableMs?: number): TargetSch
   const schema: TargetSchema = {
     ...ANY_TARGET,
     layout: (nodes) => layoutOf(scaled(description, nodes)),
-    workloads: [recoveryWorkload(stableMs), adapterWorkload((claim) => whyNotClaimable(claim, description))],
+    workloads: [
+      recoveryWorkload(stableMs),
+      neededWorkload(description),
+      adapterWorkload((claim) => whyNotClaimable(claim, description)),
+    ],
     settings: {
       variables: VariableValues.superRefine((given, context) => {
         for (const key of Object.keys(given).filter((one) => !Object.hasOwn(variables, one)))
@@ -39,7 +46,9 @@ export function schemaOf(description: Description, stableMs?: number): TargetSch
       const [specs, networks] = [specsOf({ steps }), networksOf(description)];
       if (!hasDisk && preparationFor(BUILT_IN_FAULTS, specs).disks !== undefined)
         return `no service of ${name} names its disk`;
-      const [reason] = specs.flatMap((spec) => whyNotOnNetworks(spec, networks) ?? []);
+      const [reason] = specs.flatMap(
+        (spec) => whyNotOnNetworks(spec, networks) ?? whyLacking(spec, description) ?? [],
+      );
       return reason ?? null;
     },
   };
@@ -55,16 +64,33 @@ export function whyNotClaimable(claim: string, { adapter }: Description): string
     : null;
 }
 
+function whyLacking(spec: FaultSpec, description: Description): string | null {
+  const needs = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
+  for (const [service, lacks] of Object.entries(description.lacks ?? {}))
+    if (
+      needs &&
+      lacks[needs] &&
+      nodeNamesOf(service, description).some((node) => namedBy(spec).includes(node))
+    )
+      return `${service} takes no ${spec.kind}: ${lacks[needs]}`;
+  return null;
+}
+
 function layoutOf(description: Description): Layout {
   const services = Object.entries(description.services).map(([name, service]) => ({
     name,
     service,
-    nodes: Array.from({ length: service.replicas }, (_, i) => nodeNameOf(name, service, i + 1)),
+    nodes: nodeNamesOf(name, description),
+    dialledBy: dependenciesOf(description).filter(([, to]) => to === name).length,
   }));
   return {
     nodes: services.flatMap(({ nodes }) => nodes),
     servers: services.flatMap(({ service, nodes }) => (servesClients(service, description) ? nodes : [])),
     services: new Map(services.map(({ name, nodes }) => [name, nodes])),
+    dependencies: services
+      .filter(({ service, dialledBy }) => dialledBy > 0 && !servesClients(service, description))
+      .toSorted((a, b) => b.dialledBy - a.dialledBy)
+      .flatMap(({ nodes }) => nodes),
     ports: [...new Set(services.flatMap(({ service }) => Object.keys(service.ports)))],
   };
 }

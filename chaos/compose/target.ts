@@ -15,6 +15,7 @@ import { CLAIMS, Claims, Except, VariableValues } from './claims.ts';
 import { BadFileError, Duration, Name, parseText, readText } from '../core/util/files.ts';
 import { importExtensions } from '../workloads/custom/module.ts';
 import type { Hosted } from '../workloads/custom/module.ts';
+import type { Lacks } from './abilities.ts';
 import { Probe, templatesOf } from './probe.ts';
 import type { Project } from './project.ts';
 import { fill, problemsOf } from './template.ts';
@@ -36,6 +37,7 @@ const Service = z.strictObject({
     .regex(/^(\/[\w.-]{1,100}){1,20}$/, 'must be an absolute path, like /data')
     .optional()
     .describe('the directory with its data, for power-loss and disk-full'),
+  'depends-on': z.array(z.string().max(100)).max(NODES_MAX).optional().describe('the services that it dials'),
   'may-restart': z
     .boolean()
     .optional()
@@ -102,6 +104,10 @@ export interface Description extends Omit<Fields, 'adapter' | 'adapter-module' |
   readonly adapter: Adapter | null;
   /** the compose project, once it has been read */
   readonly project?: Project | undefined;
+  /** A test chooses its faults later, so the services that others dial get a proxy from the start. */
+  readonly isOpenEnded?: boolean;
+  /** by service: the capabilities that its image rules out, and why */
+  readonly lacks?: Readonly<Record<string, Lacks>>;
   /** Containers that run already take the place of the compose project. Their ids, by service. */
   readonly containers?: Readonly<Record<string, readonly string[]>>;
 }
@@ -166,6 +172,24 @@ export function servesClients({ ports }: Service, { clients }: Pick<Fields, 'cli
   return Object.hasOwn(ports, clients.port);
 }
 
+/** The nodes of a service; none if the target does not list it. */
+export function nodeNamesOf(name: string, { services }: Pick<Description, 'services'>): readonly string[] {
+  const service = services[name];
+  return service ? Array.from({ length: service.replicas }, (_, i) => nodeNameOf(name, service, i + 1)) : [];
+}
+
+/** Who dials whom among the listed services: as the target says, or else as the compose files do once they are read. */
+export function dependenciesOf({
+  services,
+  project,
+}: Description): readonly (readonly [from: string, to: string])[] {
+  return Object.entries(services).flatMap(([from, service]) =>
+    (service['depends-on'] ?? Object.keys(project?.services[from]?.depends_on ?? {}))
+      .filter((to) => Object.values(services[to]?.ports ?? {}).some(isTcp))
+      .map((to) => [from, to] as const),
+  );
+}
+
 /** `db` for a single container; `web-1`, `web-2` for replicas. */
 export function nodeNameOf(name: string, { replicas }: Service, number: number): string {
   return replicas === 1 ? name : `${name}-${number}`;
@@ -179,6 +203,10 @@ function* contradictionsOf(target: Fields): Generator<Problem> {
   if (serving.length === 0) yield [['clients', 'port'], `no service has a port ${clients.port}`];
   if (Object.values(services).reduce((sum, { replicas }) => sum + replicas, 0) > NODES_MAX)
     yield [['services'], `more than ${NODES_MAX} containers`];
+  for (const [name, service] of Object.entries(services))
+    for (const other of service['depends-on'] ?? [])
+      if (!Object.hasOwn(services, other))
+        yield [['services', name, 'depends-on'], `there is no service ${other}`];
   const ways = [adapter, target['adapter-module'], steady].filter((way) => way !== undefined);
   if (ways.length > 1 && steady === undefined) yield [[], 'needs only one of adapter and adapter-module'];
   if (steady !== undefined && ways.length > 1)

@@ -4,6 +4,7 @@
  */
 import type { FaultSpec, Grudges, NodesSpec } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
+import type { ConditionOf } from './link.ts';
 import type { Time } from './util/time.ts';
 /** Backends that run real nodes. */
 export type Backend = 'containers' | 'processes';
@@ -26,10 +27,12 @@ export interface Cluster {
   /** the clock of a backend with its own time; absent: the machine's clock */
   readonly time?: Time;
   readonly network?: Network;
+  /** who dials whom, by the names of nodes, as far as it is known */
+  readonly dependencies?: readonly (readonly [from: string, to: string])[];
   /** @returns null if the system has no leaders; then the seed chooses. @throws FaultError without a single one */
   leader?(): Promise<string | null>;
-  /** @returns why this machine or this run lacks a capability that the backend otherwise offers; null: it is there */
-  lacks?(capability: Capability): string | null;
+  /** @returns why this machine, this run or these nodes lack a capability that the backend offers; null: it is there */
+  lacks?(capability: Capability, names: readonly string[]): string | null;
   /** @throws FaultError if something besides these nodes uses their disks */
   refuseOtherDiskUsers?(names: readonly string[]): Promise<void>;
   /** Ends every node, removes everything the cluster made, and checks that it is gone. Idempotent; never throws. */
@@ -38,7 +41,7 @@ export interface Cluster {
 
 /** The name of an optional member of `Network` or of `ClusterNode`. */
 export type Capability = NetworkCapability | NodeCapability;
-export const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'dns'] as const;
+export const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'link', 'dns'] as const;
 type NetworkCapability = (typeof NETWORK_CAPABILITIES)[number];
 type NodeCapability =
   | 'exec'
@@ -59,6 +62,8 @@ export interface ClusterNode {
    * @param role default: the port that clients use. @throws RangeError if there is no such port
    */
   endpoint(role?: string): Endpoint;
+  /** As `endpoint`, but it stays the same across restarts, and faults hit those who dial it. For a user's clients. */
+  stableEndpoint?(role?: string): Endpoint;
   /** everything the node has written so far, over all its starts */
   logs(): Promise<string>;
 
@@ -105,6 +110,8 @@ export interface Network {
   cut?(spec: CutSpec): Fault;
   loss?(spec: LossSpec): Fault;
   delay?(spec: DelaySpec): Fault;
+  /** Imposes a condition on each link. It is proven once one of them has had an effect. */
+  link?(about: { readonly kind: string; readonly means: string }, conditionOf: ConditionOf): Fault;
   dns?(spec: NodesSpec): Fault;
   /** @returns why it offers the capability, but not for this spec; null: it does */
   whyNot?(spec: FaultSpec): string | null;
@@ -193,6 +200,8 @@ export interface Death {
   readonly exitCode: number | null;
   /** the end of its log */
   readonly said: string;
+  /** its target allows it to end and restart */
+  readonly isExcused?: true;
 }
 
 /** What must be there before the nodes start, because a fault needs it. `preparationFor` derives it. */

@@ -150,7 +150,7 @@ function validate(kinds: readonly FaultKind[], given: unknown): FaultSpec | stri
 }
 
 function whyMissing(capability: Capability, spec: FaultSpec, cluster: Cluster): string | null {
-  const lack = cluster.lacks?.(capability) ?? null;
+  const lack = cluster.lacks?.(capability, namedBy(spec)) ?? null;
   if (lack !== null) return lack;
   const isOfNetwork = NETWORK_CAPABILITIES.some((one) => one === capability);
   const offering = isOfNetwork ? [cluster.network ?? {}] : cluster.nodes;

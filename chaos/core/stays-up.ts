@@ -12,10 +12,12 @@ export const staysUp: Checker = {
 
 class StaysUp implements Checking {
   readonly #deaths: Violation[] = [];
+  readonly #excused: string[] = [];
 
   add(op: Op): void {
     if (!LAB.died.is(op)) return;
     const { node, time: at } = op;
+    if (op.value.isExcused) return void this.#excused.push(node);
     const { exitCode, said } = op.value;
     const what =
       exitCode === null
@@ -25,6 +27,13 @@ class StaysUp implements Checking {
   }
 
   verdict(): Finding {
-    return judged(this.#deaths, 'nodes stopped only when the lab stopped them');
+    const counts = Array.from(
+      Map.groupBy(this.#excused, String),
+      ([node, { length }]) => `${node} ${length} ×`,
+    );
+    if (counts.length === 0) return judged(this.#deaths, 'nodes stopped only when the lab stopped them');
+    return judged(this.#deaths, `ended by itself, which may-restart excuses: ${counts.join(', ')}`, {
+      excused: this.#excused.length,
+    });
   }
 }

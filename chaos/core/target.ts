@@ -71,6 +71,6 @@ export interface Opened {
   readonly cluster: Cluster;
   /** the images that the nodes run */
   readonly images: readonly string[];
-  /** the cluster outlives the run, which does not close it; default false */
-  readonly isBorrowed?: boolean;
+  /** for a cluster that outlives the run: called in place of its `close` */
+  readonly release?: () => void;
 }

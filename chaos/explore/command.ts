@@ -17,7 +17,7 @@ import type { RunOptions } from '../core/run/run.ts';
 import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
-import { choicesOf, inWords, KINDS, MOMENTS } from './draw.ts';
+import { choicesOf, inWords, KINDS, MOMENTS, sparedBy } from './draw.ts';
 import type { Drawn, KindName } from './draw.ts';
 import { OF_LIVENESS, Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
@@ -84,10 +84,12 @@ export async function explore(
   const { attempts, failure } = search;
   const covered = attempts.flatMap(({ proven }) => proven);
   const subject = subjectOf(target, options);
+  const spared = sparedBy(covered, target.layout(nodes));
+  const verdict = search.verdict === 'pass' && spared.length > 0 ? 'inconclusive' : search.verdict;
   const explored: Explored = {
-    verdict: signal.aborted ? 'interrupted' : search.verdict,
+    verdict: signal.aborted ? 'interrupted' : verdict,
     seed,
-    runs: attempts.map(({ verdict, directory }) => ({ verdict, directory })),
+    runs: attempts.map((one) => ({ verdict: one.verdict, directory: one.directory })),
     covered,
     failure: failure && write(failure, frame, subject, options.out),
   };
@@ -99,6 +101,9 @@ export async function explore(
     ...coverageOf(explored, [...new Set(choices.map(({ kind }) => kind))]),
     ...(untried.length > 0
       ? [`not covered: ${untried.map(({ kind, who }) => `${kind} ${who}`).join(', ')}`]
+      : []),
+    ...(spared.length > 0
+      ? [`never the victim: ${spared.join(', ')}; a pass needs a longer --duration`]
       : []),
     `checked: ${checkers.join(', ')}`,
     `reports: ${resultsIn}`,

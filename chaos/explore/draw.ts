@@ -28,6 +28,9 @@ interface Kind {
 
 /** Those that have most often broken other systems come first. None destroys flushed data or fills a disk. */
 export const KINDS = {
+  'lost-answer': { verb: 'link', fields: { lose: 'answer', first: 20 }, effect: 'links', roles: [] },
+  'slow-link': { verb: 'link', fields: { latency: '1s' }, effect: 'links', roles: [] },
+  'black-hole': { verb: 'link', fields: { 'black-hole': true }, effect: 'links', roles: [] },
   isolate: { verb: 'isolate', effect: 'links', roles: ['leader', 'follower', 'minority'] },
   'power-loss': { verb: 'power-loss', effect: 'stopped', roles: ['all', 'majority', 'leader'] },
   kill: { verb: 'kill', effect: 'stopped', roles: ['leader', 'majority', 'all', 'follower'] },
@@ -66,18 +69,27 @@ const SECOND_HOLDS_MS = [1_000, 3_000] as const;
 const BY_LEADER = new Set(['leader', 'follower', 'minority', 'majority']);
 
 /** All that can be tried on this cluster, the most promising first. */
-export function choicesOf({ nodes, servers }: Layout, kinds: readonly KindName[]): readonly Choice[] {
+export function choicesOf(layout: Layout, kinds: readonly KindName[]): readonly Choice[] {
+  const { nodes, servers, dependencies = [] } = layout;
   const hasReplicas = servers.length >= 3;
-  const byName = hasReplicas ? nodes.filter((node) => !servers.includes(node)) : nodes;
+  const byName = [...new Set([...dependencies, ...nodes])].filter(
+    (node) => !hasReplicas || !servers.includes(node),
+  );
   const ranked = kinds.flatMap((kind) => {
-    const { effect, roles }: Kind = KINDS[kind];
+    const { verb, effect, roles }: Kind = KINDS[kind];
+    if (verb === 'link') return dependencies.map((who, rank) => ({ kind, who, rank }));
     if (effect === 'links' && nodes.length < 2) return [];
     const isShape = kind === 'bridge' || kind === 'mesh';
     const fitting = roles.filter((role) => {
       if (role === 'minority') return servers.length >= 5;
       return hasReplicas || (role === 'all' && !isShape && nodes.length > 1);
     });
-    return [...fitting, ...(isShape ? [] : byName)].map((who, rank) => ({ kind, who, rank }));
+    const named = isShape ? [] : byName;
+    return (hasReplicas ? [...fitting, ...named] : [...named, ...fitting]).map((who, rank) => ({
+      kind,
+      who,
+      rank,
+    }));
   });
   return ranked.toSorted((a, b) => a.rank - b.rank).map(({ kind, who }) => ({ kind, who }));
 }
@@ -97,8 +109,12 @@ export function drawRun(
   const triesOf = ({ kind, who }: Choice): number =>
     [...earlier, ...steps].filter((one) => one.kind === kind && one.who === who && one.moment === 'calm')
       .length;
+  // A service that has never been the victim comes before a second fault of another one.
+  const isSpared = ({ who }: Choice): boolean =>
+    who !== 'all' && !BY_LEADER.has(who) && ![...earlier, ...steps].some((one) => one.who === who);
+  const rankOf = (choice: Choice): number => triesOf(choice) - Number(isSpared(choice));
   const leastTried = (among: readonly Choice[]): Choice =>
-    among.reduce((best, choice) => (triesOf(choice) < triesOf(best) ? choice : best));
+    among.reduce((best, choice) => (rankOf(choice) < rankOf(best) ? choice : best));
   const due = leastTried(choices).kind;
   const kinds = [...new Set(choices.map(({ kind }) => kind))].filter(
     (kind) => kind === due || random() < 0.5,
@@ -114,6 +130,15 @@ export function drawRun(
     steps.push(first, ...secondOf(first, swarm, random));
   }
   return steps;
+}
+
+/** The services that none of these faults has hit alone. A role stands for the nodes that clients use. */
+export function sparedBy(steps: readonly Choice[], { nodes, servers, services }: Layout): readonly string[] {
+  const hit = steps.flatMap(({ who }) => {
+    if (nodes.includes(who)) return who;
+    return who !== 'all' || servers.length === nodes.length ? servers : [];
+  });
+  return [...services].flatMap(([name, own]) => (own.some((node) => hit.includes(node)) ? [] : name));
 }
 
 /** The steps as a scenario file has them. A round begins after the calm time, whichever of its steps is left. */

@@ -1,4 +1,4 @@
-import { fakedClock } from '../lattice/cluster/containers/lend-clocks.ts';
+import { fakedClock } from '../backends/docker/clock.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { clock } from './clock.ts';
 describe('a wrong clock', () => {

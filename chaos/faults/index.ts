@@ -9,6 +9,7 @@ import { dns } from './dns.ts';
 import { freeze } from './freeze.ts';
 import { kill, stop } from './kill.ts';
 import { latency } from './latency.ts';
+import { link } from './link.ts';
 import { loss } from './loss.ts';
 import { partition } from './partition.ts';
 import { powerLoss } from './power-loss.ts';
@@ -20,6 +21,7 @@ export const BUILT_IN_FAULTS: readonly FaultKind[] = [
   partition,
   loss,
   latency,
+  link,
   dns,
   kill,
   stop,

@@ -15,7 +15,7 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
   effect: 'restarted',
   docs: {
     does: 'Restarts the node with another IP address, or other ports.',
-    proof: 'The address of the node has changed, and the node answers there.',
+    proof: 'The address of the node has changed, and the node answers there if the lab knows a request.',
   },
   examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
   make: (spec, cluster) => onEach(spec.nodes, cluster.nodes, startElsewhere),
@@ -23,10 +23,13 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
 
 function startElsewhere(node: ClusterNode): StepFault {
   let moved = { from: '', to: '' };
-  const isThere = async (): Promise<Check> => ({
-    claim: `${node.name} answers at its new address`,
-    holds: (await node.ask?.(ANSWER_LIMIT_MS)) === 'answered',
-  });
+  // Whether a node without a known request gets ready there is a finding, and no evidence.
+  const isThere = async (): Promise<readonly Check[]> => {
+    const answer = (await node.ask?.(ANSWER_LIMIT_MS)) ?? null;
+    return answer === null
+      ? [{ claim: `${node.name} was started again`, holds: moved.to !== '' }]
+      : [{ claim: `${node.name} answers at its new address`, holds: answer === 'answered' }];
+  };
   return new StepFault({
     name: 'restart-elsewhere',
     means: `SIGKILL to ${node.name}, and a restart at another address`,
@@ -38,9 +41,9 @@ function startElsewhere(node: ClusterNode): StepFault {
         claim: `${node.name} moved from ${moved.from} to ${moved.to}`,
         holds: moved.from !== moved.to,
       },
-      await isThere(),
+      ...(await isThere()),
     ],
     lift: async () => undefined,
-    healed: async () => [await isThere()],
+    healed: isThere,
   });
 }

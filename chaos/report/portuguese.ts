@@ -16,6 +16,7 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'nothing that was accepted is lost': 'nada do que foi aceito se perde',
   'nothing takes effect twice': 'nada tem efeito duas vezes',
   'everything that was accepted is processed in the end': 'tudo o que foi aceito é processado no final',
+  'the calls need the services that had faults': 'as chamadas precisam dos serviços que sofreram falhas',
   'every call ends': 'toda chamada termina',
   'no call that began before a graceful stop fails':
     'nenhuma chamada iniciada antes de uma parada ordenada falha',
@@ -75,6 +76,7 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   partition: 'partição',
   'packet loss': 'perda de pacotes',
   latency: 'latência',
+  'link: {effect}': 'enlace: {effect}',
   'no name resolution': 'sem resolução de nomes',
   killed: 'derrubado',
   stopped: 'parado',

@@ -1,4 +1,5 @@
 /** Results as plain text, for a terminal or a CI log. */
+import { diagnosisLines } from '../core/run/diagnosis.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
@@ -59,6 +60,10 @@ function renderResult({ results: result, proofs, directory }: Run): string {
           : []),
       ]),
     ),
+    ...(result.diagnosis === undefined || result.verdict === 'pass'
+      ? []
+      : diagnosisLines(result.diagnosis)
+    ).map((line) => (line.startsWith(' ') ? prefixed('  ', line.trim()) : oneLine(line))),
     result.cleanUp.leftovers.length === 0
       ? `clean-up: ${result.cleanUp.removed} removed, nothing left`
       : `clean-up: LEFT BEHIND ${result.cleanUp.leftovers.join(', ')}`,

@@ -1,6 +1,7 @@
 /** The process behind one `Lab` of the API (../api). It performs the calls, and cleans up when the test is gone. */
 import { inspect } from 'node:util';
 import type { Call, CallbackResult, Reply } from '../api/protocol.ts';
+import { SharedCluster } from '../core/run/shared-cluster.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { UncaughtError } from '../core/util/interrupt.ts';
@@ -24,7 +25,9 @@ const invoke: Invoke = (invocation, signal) => {
     callbacks.delete(callback);
   });
 };
-const session = new Session((progress) => void reply({ progress }), invoke);
+const shared = new SharedCluster();
+const newSession = (): Session => new Session((progress) => void reply({ progress }), invoke, shared);
+let session = newSession();
 
 process.on('message', (message: Call | CallbackResult) => {
   if (!('callback' in message)) return void perform(message);
@@ -41,6 +44,7 @@ process.stderr.on('error', () => undefined);
 if (!process.connected) endProcess(0);
 
 async function perform({ id, command, args }: Call): Promise<void> {
+  if (command === 'start') session = newSession();
   try {
     await reply({ id, value: await Reflect.apply(session[command], session, args) });
   } catch (error) {

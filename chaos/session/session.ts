@@ -1,6 +1,7 @@
 /** One run of the lab whose steps come from a test, call by call. ../api/lab.ts describes the calls. */
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe } from '../api/protocol.ts';
 import type { Commands, Request } from '../api/protocol.ts';
@@ -17,6 +18,9 @@ import type { Lab } from '../core/lab.ts';
 import type { Schedule } from '../core/nemesis/schedule.ts';
 import type { ActiveFault, Nemesis } from '../core/nemesis/nemesis.ts';
 import { play } from '../core/nemesis/play.ts';
+import { diagnosisLines } from '../core/run/diagnosis.ts';
+import type { SharedCluster } from '../core/run/shared-cluster.ts';
+import { linkWith } from '../faults/link.ts';
 import { runAndReport } from '../report/write.ts';
 import type { Run } from '../core/run/results.ts';
 import { FILES } from '../core/run/run-directory.ts';
@@ -33,14 +37,18 @@ interface Started {
 }
 
 const SEED_MAX = 0xffff_ffff;
+/** In a shared project, the clients work this long before a fault. Later tests would show a relapse. */
+const SHARED_CALM_MS = 1_000;
 
 export class Session implements Commands {
   readonly #progress: (line: string) => void;
   readonly #invoke: Invoke;
+  readonly #shared: SharedCluster;
   readonly #aborting = new AbortController();
   readonly #finishing = Promise.withResolvers<void>();
   readonly #faults = new Map<number, ActiveFault>();
   #isFinishing = false;
+  #directory: string | null = null;
   #ids = 0;
   #started: Started | null = null;
   #outcome: Promise<Outcome> | null = null;
@@ -48,7 +56,8 @@ export class Session implements Commands {
   #cluster: Cluster | null = null;
 
   /** @param invoke calls a function of the test */
-  constructor(progress: (line: string) => void, invoke: Invoke) {
+  constructor(progress: (line: string) => void, invoke: Invoke, shared: SharedCluster) {
+    this.#shared = shared;
     this.#invoke = invoke;
     this.#progress = progress;
   }
@@ -58,7 +67,9 @@ export class Session implements Commands {
     const seed = Number(process.env['AETHEL_SEED'] || (request.seed ?? randomInt(SEED_MAX)));
     if (!Number.isInteger(seed) || seed < 0 || seed > SEED_MAX)
       throw new RangeError(`a seed must be a whole number from 0 to ${SEED_MAX}`);
-    this.#outcome = this.#run(request, seed, starting.resolve).then(outcomeOf);
+    this.#outcome = this.#run(request, seed, starting.resolve).then(
+      (run) => ((this.#directory = run.directory), outcomeOf(run)),
+    );
     this.#started = await this.#during(starting.promise);
     return { nodes: this.#started.lab.cluster.nodes.map(({ name }) => name), seed };
   }
@@ -113,8 +124,12 @@ export class Session implements Commands {
     return this.#nodeOf(name).exec(command);
   }
 
-  logs(node: string): Promise<string> {
-    return this.#nodeOf(node).logs();
+  /** After the run, its directory has them. */
+  async logs(name: string): Promise<string> {
+    const node = this.#nodeOf(name);
+    return this.#directory === null
+      ? node.logs()
+      : readFileSync(path.join(this.#directory, `${name}.log`), 'utf8');
   }
 
   finish(): Promise<Outcome> {
@@ -124,6 +139,14 @@ export class Session implements Commands {
   }
 
   async close(): Promise<void> {
+    const ended = this.end();
+    await ended.catch(() => undefined);
+    const leftovers = await this.#shared.close();
+    if (leftovers.length > 0) throw new Error(`left behind: ${leftovers.join(', ')}`);
+    return ended;
+  }
+
+  async end(): Promise<void> {
     this.abort(new Error('the lab is closed'));
     const outcome = await this.#outcome?.catch(() => null);
     if (outcome?.verdict === 'interrupted' && outcome.reasons.length > 0)
@@ -138,12 +161,18 @@ export class Session implements Commands {
     const [{ signal }, progress] = [this.#aborting, this.#progress];
     const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
     const invokerOn = (cluster: Cluster): Invoke => ((this.#cluster = cluster), this.#invoke);
-    const { target, nodes } = await subjectOf(
+    const { target: plain, nodes } = await subjectOf(
       request,
       { source: 'Lab', outline, invokerOn },
       { signal, progress },
     );
+    const asking = linkWith(async (id, text) => {
+      const { value } = await this.#invoke({ path: ['predicates', String(id)], context: { text } }, signal);
+      return value === true;
+    });
+    const target = { ...plain, faults: [...plain.faults, asking] };
     const {
+      isShared = false,
       claims,
       variables,
       prepareFor = [],
@@ -159,6 +188,8 @@ export class Session implements Commands {
           nodes,
         },
       );
+    const calmed = (step: Step): Step =>
+      isShared && !('at' in step) ? { after: SHARED_CALM_MS, ...step } : step;
     // A step may also be a fault as schedule.json has it.
     const plan: Started['plan'] = (steps) =>
       steps.some((step) => 'kind' in step)
@@ -170,10 +201,10 @@ export class Session implements Commands {
             holdMs: 5_000,
             spec: parseSpec(target.faults, step),
           }))
-        : scheduleOf({ ...fixed, scenario: parse(steps) }).steps;
+        : scheduleOf({ ...fixed, scenario: parse(steps.map(calmed)) }).steps;
     const base = parse([{ kill: 'one' }]);
     const prepared = prepareFor.flatMap((step) => plan([step]));
-    return runAndReport({
+    const options: RunOptions = {
       ...fixed,
       scenario: { ...base, schedule: (options) => ({ ...base.schedule(options), steps: prepared }) },
       backend,
@@ -187,7 +218,10 @@ export class Session implements Commands {
           nemesis.signal.aborted || once(nemesis.signal, 'abort'),
         ]).then(() => undefined);
       },
-    });
+    };
+    const { subject, use, scale } = request;
+    const key = JSON.stringify([subject, use, scale, variables, prepareFor]);
+    return isShared ? this.#shared.run(options, key, runAndReport) : runAndReport(options);
   }
 
   /** If the run ends first, this throws its reasons. */
@@ -244,6 +278,7 @@ function outcomeOf({ results, proofs, directory }: Run): Outcome {
       detail: check.detail,
       counterexamples: check.violations.map(({ what }) => what),
     })),
+    diagnosis: results.diagnosis === undefined ? [] : diagnosisLines(results.diagnosis),
     seed,
     report: path.join(directory, FILES.report),
   };

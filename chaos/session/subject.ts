@@ -1,4 +1,5 @@
 /** Turns what a test has told its builder into a target. */
+import path from 'node:path';
 import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
 import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
@@ -8,12 +9,19 @@ import { extend } from '../workloads/custom/index.ts';
 import type { Hosted } from '../workloads/custom/module.ts';
 import { IS_PACKAGED } from '../core/util/program.ts';
 import type { RunOptions } from '../core/run/run.ts';
+import { connectEngine } from '../backends/docker/engine.ts';
 import { targetOf } from '../compose/open.ts';
 import { draftTarget } from '../compose/scaffold.ts';
 import { findSources, overrideOf } from '../compose/sources.ts';
 import { readDescription } from '../compose/target.ts';
 import type { Description } from '../compose/target.ts';
 import { NODES_MAX } from '../core/fault-spec.ts';
+
+/** See `LabBuilder.shared`. */
+const SHARED_STABLE_MS = 1_500;
+
+/** The labs of a shared project observe it only once. */
+const DRAFTS = new Map<string, object>();
 
 type Options = Pick<RunOptions, 'signal' | 'progress'>;
 
@@ -30,8 +38,10 @@ export interface PluginModule {
 
 /** @param own the test's functions. @throws TypeError, RangeError, BadFileError */
 export async function subjectOf(request: Request, own: Hosted, options: Options): Promise<Subject> {
-  const { subject, use, scale = {}, backend = 'containers' } = request;
+  const { subject, use, scale = {}, backend = 'containers', isShared = false } = request;
   if (IS_PACKAGED && backend !== 'containers') throw new TypeError('the package runs only containers');
+  if (isShared && ('plugin' in (use ?? {}) || ('target' in subject && isTargetModule(subject.target))))
+    throw new TypeError('a plug-in cannot be shared');
   if (use !== undefined && 'plugin' in use) {
     const compose = 'compose' in subject ? subject.compose : [];
     return withOwn(((await import(use.plugin)) as PluginModule).subjectOf({ compose, scale }), own);
@@ -50,6 +60,8 @@ export async function subjectOf(request: Request, own: Hosted, options: Options)
     'target' in subject
       ? await readDescription(subject.target, undefined, [own])
       : await describe(subject, use ?? {}, own, options);
+  if (isShared && description.adapter !== null)
+    throw new TypeError("an adapter's checks need a project without data, so it cannot be shared");
   const services = { ...description.services };
   for (const [name, replicas] of Object.entries(scale)) {
     const service = services[name];
@@ -57,7 +69,8 @@ export async function subjectOf(request: Request, own: Hosted, options: Options)
     services[name] = { ...service, replicas: within(replicas, 1) };
   }
   // The steps of the gate may name replicas that this scale does not have.
-  return { target: targetOf({ ...description, services, gate: [] }), nodes: null };
+  const whole = { ...description, services, gate: [], isOpenEnded: true };
+  return { target: targetOf(whole, isShared ? SHARED_STABLE_MS : undefined), nodes: null };
 }
 
 /** The target of a plug-in, with the test's functions. */
@@ -80,8 +93,15 @@ async function describe(
   options: Options,
 ): Promise<Description> {
   const hasAdapter = given.adapter !== undefined || given['adapter-module'] !== undefined;
-  const read = (fields: object): Promise<Description> =>
-    readDescription('use()', JSON.stringify({ name: 'test', ...fields }), [functions]);
+  const read = (project: string, fields: object): Promise<Description> => {
+    const name =
+      project
+        .toLowerCase()
+        .match(/[a-z0-9]+/g)
+        ?.join('-')
+        .slice(0, 40) ?? 'project';
+    return readDescription('use()', JSON.stringify({ name, ...fields }), [functions]);
+  };
   const own = {
     ...(hasAdapter && { steady: undefined, claims: { 'no-lost-writes': true, convergence: true } }),
     ...given,
@@ -91,20 +111,52 @@ async function describe(
     const override = overrideOf(sources.compose[0] ?? '');
     if (override !== undefined && !sources.compose.includes(override))
       console.error(`aethel-chaos: not reading ${override}; name it too, or give Lab.compose the directory`);
-    const draft =
-      given.services === undefined && (await draftTarget(sources.compose, options, { ...given, ...sources }));
-    return read({ ...draft, ...own, ...sources });
+    const starting = { ...given, ...sources };
+    const key = JSON.stringify(starting);
+    if (given.services === undefined && !DRAFTS.has(key))
+      DRAFTS.set(key, await draftTarget(sources.compose, options, starting));
+    return read(path.basename(path.dirname(sources.compose[0] ?? '')), {
+      ...DRAFTS.get(key),
+      ...own,
+      ...sources,
+    });
   }
   const { containers } = subject;
-  const services = Object.entries(containers).map(
-    ([name, { length: replicas }]) => [name, { ...given.services?.[name], replicas }] as const,
+  const services = await Promise.all(
+    Object.entries(containers).map(async ([name, ids]) => {
+      const { ports = await exposedBy(ids[0] ?? ''), ...rest } = given.services?.[name] ?? {};
+      return [name, { ...rest, ports, replicas: ids.length }] as const;
+    }),
   );
+  const [port = 'none'] = services.flatMap(([, { ports }]) => Object.keys(ports));
+  const hasClients =
+    hasAdapter || given.module !== undefined || Object.keys(functions.outline.workloads).length > 0;
+  const defaults = { clients: { port }, ...(!hasClients && { steady: { connect: true } }) };
   const strange = Object.keys(given.services ?? {}).find((name) => !Object.hasOwn(containers, name));
   if (strange !== undefined) throw new RangeError(`no container was given for the service ${strange}`);
   return {
-    ...(await read({ ...own, compose: ['none'], services: Object.fromEntries(services) })),
+    ...(await read(Object.keys(containers).join('-'), {
+      ...defaults,
+      ...own,
+      compose: ['none'],
+      services: Object.fromEntries(services),
+    })),
     containers,
   };
+}
+
+/** The published TCP ports of a container, with roles like `port-5432`. None if there is no such container. */
+async function exposedBy(id: string): Promise<Readonly<Record<string, number>>> {
+  const found = await (
+    await connectEngine()
+  ).container
+    .getById(id)
+    .inspect()
+    .catch(() => null);
+  const ports = Object.entries(found?.NetworkSettings.Ports ?? {}).flatMap(([port, published]) =>
+    port.endsWith('/tcp') && published?.[0] ? Number.parseInt(port, 10) : [],
+  );
+  return Object.fromEntries(ports.map((port) => [`port-${port}`, port]));
 }
 
 function within(replicas: number, min: number): number {

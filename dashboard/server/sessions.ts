@@ -105,7 +105,7 @@ export class Sessions {
       open: async ({ died }) => {
         const forward = (event: Event): void => died((event as CustomEvent<Death>).detail);
         this.#deaths.addEventListener('died', forward, { signal: ended.signal });
-        return { cluster, images: [], isBorrowed: true };
+        return { cluster, images: [], release: () => undefined };
       },
     };
     signal.addEventListener('abort', () => this.#closing.resolve(), { signal: ended.signal });

@@ -16,13 +16,20 @@ const FAULT_HEAD = ['fault', 'needs', 'what it does', 'proof that it took effect
 const CAPABILITIES = [
   ['`cut`', 'nftables', 'nftables', 'proxies; a reset affects both ends', 'yes'],
   ['`loss`, `dns`', 'nftables', 'nftables', 'no', 'no'],
-  ['`delay`', 'proxies for new connections; existing ones are reset', 'the same', 'no', 'without jitter'],
+  [
+    '`delay`',
+    '[proxies](scenarios.md#links)',
+    'the same; open connections are reset',
+    'no',
+    'without jitter',
+  ],
+  ['`link`', 'proxies', 'the same; open connections are reset', 'no', 'no'],
   ['`crash`', 'yes', 'yes', 'no', 'no'],
   ['`disk`', 'ext4 on a loop device', 'the same', 'no', 'only `power-loss`'],
   ['`changeState`', 'yes', 'yes', 'yes', 'yes'],
   ['`onState`', 'yes', 'yes', 'yes', 'no'],
-  ['`clock`', 'no', 'libfaketime', 'no', 'without drift'],
-  ['`hog`, `startElsewhere`', 'no', 'yes', 'yes', 'no'],
+  ['`clock`', 'libfaketime, without drift', 'libfaketime', 'no', 'without drift'],
+  ['`hog`, `startElsewhere`', 'yes', 'yes', 'yes', 'no'],
 ];
 
 export function faultsPage(): string {

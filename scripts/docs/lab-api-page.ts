@@ -7,6 +7,7 @@ import { page } from './markdown.ts';
 /** By heading: the file in chaos/. */
 const SECTIONS = {
   'The lab': 'api/lab.ts',
+  Links: 'api/link.ts',
   Checks: 'api/checks.ts',
   Matchers: 'api/jest.ts',
   'Workloads, checks and faults': 'workloads/custom/types.ts',

@@ -15,7 +15,9 @@ export async function lab(
   args: readonly string[],
   env: NodeJS.ProcessEnv = {},
 ): Promise<string> {
-  const options = args[0] === 'new' ? [] : ['--seed', '1', '--results', path.join(scratch, 'results')];
+  const options = ['new', 'target'].includes(args[0] ?? '')
+    ? []
+    : ['--seed', '1', '--results', path.join(scratch, 'results')];
   const child = spawn(process.execPath, ['chaos/lattice/main.ts', ...args, ...options], {
     cwd: ROOT,
     env: { ...process.env, ...env },

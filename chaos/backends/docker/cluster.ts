@@ -43,6 +43,11 @@ export interface UpOptions {
   readonly builds?: boolean;
   /** The containers exist, and none has run. The place to call `recreate` of a node. */
   readonly beforeStart?: () => Promise<void>;
+  /**
+   * Rules are in force, and must be there before the first connection. These services start before all others, and the
+   * others get their rules as soon as the engine reports their start.
+   */
+  readonly first?: readonly string[] | undefined;
   /** when a node has started; default: as soon as it runs */
   readonly waitFor?: () => WaitStrategy;
   readonly signal?: AbortSignal | undefined;
@@ -68,7 +73,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   #unlisted: readonly ContainerNode[] = [];
   #replicas: readonly Replica[] = [];
   #reaper: Reaper | null = null;
-  #unwatch: () => void = () => undefined;
+  #unwatch: (() => void) | undefined;
   #isAdopted = false;
   #closed: Promise<CloseReport> | null = null;
 
@@ -97,7 +102,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     return networkOf(this.rules, this.networkHooks());
   }
 
-  lacks(capability: Capability): string | null {
+  lacks(capability: Capability, _names?: readonly string[]): string | null {
     return capability === 'disk' ? this.disks.lack : null;
   }
 
@@ -109,7 +114,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   close(): Promise<CloseReport> {
     this.#closed ??= (async () => {
       if (this.#isAdopted) await this.#healAll();
-      this.#unwatch();
+      this.#unwatch?.();
       this.rules.close();
       await Promise.allSettled(this.#containers.map((node) => node.abandon()));
       return removeRun(this.engine, this.runId, this.#reaper);
@@ -126,7 +131,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
   /** Starts the project. Call `close` also when this fails. @throws BadFileError, or the signal's reason */
   protected async up(options: UpOptions): Promise<void> {
-    const { scale = {}, builds = false, waitFor, signal } = options;
+    const { scale = {}, builds = false, first, waitFor, signal } = options;
     const hasRyuk = await registerWithRyuk(this.engine, this.runId);
     this.#reaper = Reaper.over('containers', this.runId);
     const override = writeComposeFile(options.override);
@@ -143,6 +148,12 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       await compose([...args, 'up', '--no-start', '--quiet-pull', ...flags], { env });
       await this.#find({ hasUnlisted: true });
       await options.beforeStart?.();
+      if (first !== undefined) {
+        // Not with their own `start`: that pauses them, which the engine takes for a failed health check.
+        const leaves = this.members.filter(({ serviceName }) => first.includes(serviceName));
+        await allOrFirstError(leaves.map(({ id }) => this.engine.container.getById(id).start()));
+        await this.#follow();
+      }
       signal?.throwIfAborted();
       const { DockerComposeEnvironment, Wait } = await import('testcontainers');
       const environment = new DockerComposeEnvironment(path.dirname(files[0] ?? ''), files)
@@ -275,7 +286,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   async #follow(
     which: Readonly<Record<string, string[]>> = { label: [`${PROJECT_LABEL}=${this.project}`] },
   ): Promise<void> {
-    this.#unwatch = await watchContainers(this.engine, which, (id, exitCode) => {
+    this.#unwatch ??= await watchContainers(this.engine, which, (id, exitCode) => {
       const node = this.#containers.find((one) => one.id === id);
       node?.refresh(exitCode).catch(() => undefined);
     });

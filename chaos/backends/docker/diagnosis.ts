@@ -9,11 +9,17 @@ import type { Block } from './nft.ts';
 import { renderTable } from './nft.ts';
 
 const PAIRS = [{ peer: '192.0.2.1', port: 9000 }];
+const PROXY: Block = {
+  kind: 'proxy',
+  routes: [{ id: '', port: 9000, listen: 9001, sources: [], condition: {} }],
+  gateways: ['192.0.2.1'],
+};
 /** One rule of each sort that the capabilities load. */
 const RULES: readonly (readonly [Capability, Block])[] = [
   ['cut', { kind: 'pairs', how: 'drop', pairs: PAIRS }],
   ['cut', { kind: 'pairs', how: 'reset', pairs: PAIRS }],
   ['loss', { kind: 'loss', pairs: PAIRS, percent: 20 }],
+  ...(['delay', 'link'] as const).map((capability) => [capability, PROXY] as const),
   ['dns', { kind: 'dns' }],
 ];
 

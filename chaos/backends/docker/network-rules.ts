@@ -11,7 +11,7 @@ import { checkMatrix, type Cell } from '../matrix.ts';
 import type { Reach } from '../matrix.ts';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
-import { renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
+import { masksOf, renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
 import type { Block, Listing } from './nft.ts';
 import { Serial } from '../../core/util/serial.ts';
 import type { Sidecar } from './sidecar.ts';
@@ -24,6 +24,8 @@ export interface RuledNode {
   readonly address: string;
   /** its addresses by network name, for a node that may be in several networks or share none with a peer */
   readonly networks?: ReadonlyMap<string, readonly string[]>;
+  /** the IPv4 addresses of this machine in its networks */
+  readonly gateways?: readonly string[];
   /** the ports on which it listens, by role */
   readonly ports: Readonly<Record<string, Port>>;
   /** the containers that use its network instead of one of their own */
@@ -96,7 +98,8 @@ export class NetworkRules {
     await Promise.all(this.#nodes().map(async (node) => node.isUnlisted === true || node.awaitRestart?.()));
   }
 
-  async enforce(demand: Demand): Promise<Injected> {
+  /** @param mayBeEmpty no node need have rules now. @throws FaultError */
+  async enforce(demand: Demand, mayBeEmpty = false): Promise<Injected> {
     this.#count += 1;
     const enforced = new Enforced(`${TABLE_PREFIX}_${this.#count}`);
     for (const [other, { overlapping }] of this.#active) {
@@ -107,7 +110,8 @@ export class NetworkRules {
     this.#timer ??= setInterval(() => void this.#renew(), this.#renewEveryMs).unref();
     const beganAt = Date.now();
     const loaded = await enforced.serial.run(() => this.#load(enforced, this.#blocks(demand)));
-    if (loaded === 0) throw new FaultError('it is in force nowhere: no node that it concerns runs');
+    if (loaded === 0 && !mayBeEmpty)
+      throw new FaultError('it is in force nowhere: no node that it concerns runs');
     return { beganAt, completeAt: Date.now() };
   }
 
@@ -123,7 +127,8 @@ export class NetworkRules {
         this.#ruled(enforced).map((node) =>
           within(node, async (sidecar) => {
             const at = await sidecar.unload(enforced.table);
-            if (enforced.rendered.get(node.name)?.kind === 'delay') await sidecar.endDelay(enforced.table);
+            if (enforced.rendered.get(node.name)?.kind === 'proxy')
+              await (await sidecar.proxy()).set(enforced.table, []);
             return at;
           }),
         ),
@@ -196,7 +201,7 @@ export class NetworkRules {
         await enforced.serial.run(async () => {
           if (!enforced.rendered.has(node.name)) return;
           const standing = await enforced.read(node, sidecar, null).catch(() => null);
-          if (standing !== null) enforced.ended.set(node.name, { ...standing, hasEnded: true });
+          if (standing !== null) enforced.ended.set(node.name, standing);
           enforced.rendered.delete(node.name);
         });
     });
@@ -345,7 +350,7 @@ export class NetworkRules {
         within(node, async (sidecar) => {
           rendered.set(node.name, block);
           namesOf.set(node.name, names);
-          if (block.kind === 'delay') await sidecar.delay(table, block.pairs);
+          if (block.kind === 'proxy') await (await sidecar.proxy()).set(table, block.routes, masksOf(block));
           await sidecar.load(renderTable(table, block, LEASE_SECONDS));
           enforced.beginAnew(node.name);
           return true;
@@ -431,10 +436,6 @@ export interface Standing {
   readonly rendered: Block | null;
   /** null: the table is not there */
   readonly listing: Listing | null;
-  /** chunks that its proxy delayed */
-  readonly delayed: number;
-  /** it has ended at least once under this fault */
-  readonly hasEnded: boolean;
   readonly stopped: Stopped;
 }
 
@@ -474,17 +475,7 @@ class Enforced {
     const listing = await sidecar.table(this.table);
     this.note(name, sidecar, listing);
     const rendered = this.rendered.get(name) ?? null;
-    const delayedNow = rendered?.kind === 'delay' ? await sidecar.delayed(this.table) : 0;
-    const delayed = delayedNow + (this.ended.get(name)?.delayed ?? 0);
-    return {
-      node,
-      block,
-      rendered,
-      listing,
-      delayed,
-      hasEnded: this.ended.has(name),
-      stopped: this.stopped(name),
-    };
+    return { node, block, rendered, listing, stopped: this.stopped(name) };
   }
 
   note(name: string, sidecar: Sidecar, listing: Listing | null): void {

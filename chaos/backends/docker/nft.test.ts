@@ -7,29 +7,29 @@ const PAIRS = [
   { peer: '172.18.0.4', port: 9000 },
 ];
 
-const DELAY: Block = {
-  kind: 'delay',
-  pairs: [{ peer: '172.18.0.3', port: 9000, listen: 12_345, ms: 100, jitterMs: 20 }],
+const PROXY: Block = {
+  kind: 'proxy',
+  routes: [{ id: 'api', port: 9000, listen: 12_345, sources: ['172.18.0.3'], condition: {} }],
+  gateways: ['172.18.0.1'],
 };
 
 describe('the table of a fault', () => {
-  it('leads only what the node itself dials to the proxy, and resets what was dialled before', () => {
-    const table = renderTable(TABLE, DELAY, 60);
-    expect(table).toContain(
-      'meta l4proto @lease meta mark != 2791 ip daddr 172.18.0.3 tcp dport 9000 counter redirect to :12345',
-    );
-    expect(table).toContain('meta mark != 2791 ip daddr . tcp dport @pairs counter reject with tcp reset');
+  it('leads what other containers dial to the proxy, keeps their addresses, and resets what was dialled before', () => {
+    const table = renderTable(TABLE, PROXY, 60);
+    expect(table).toContain('ip saddr != { 172.18.0.1 } tcp dport 9000 redirect to :12345');
+    expect(table).toContain('ip saddr 127.128.0.0/16 snat ip to ip saddr & 0.0.255.255 | 172.18.0.0');
+    expect(table).toContain('tcp dport { 9000 } reject with tcp reset');
     const rules = table.split('\n').filter((line) => /redirect|reject/.test(line));
     expect(rules).toHaveLength(2);
     for (const rule of rules) expect(rule).toMatch(/^ +meta l4proto @lease /);
   });
 
-  it('drops by source port and by destination port, on INPUT, while the lease holds', () => {
+  it('drops by source port and by destination port, before any redirect, while the lease holds', () => {
     const table = renderTable(TABLE, { kind: 'pairs', how: 'drop', pairs: PAIRS }, 60);
     expect(table).toContain('elements = { 172.18.0.3 . 9000, 172.18.0.4 . 9000 }');
-    expect(table).toContain('hook input');
-    expect(table).toContain('meta l4proto @lease ip saddr . tcp dport @pairs drop');
-    expect(table).toContain('meta l4proto @lease ip saddr . tcp sport @pairs drop');
+    expect(table).toContain('hook prerouting priority -150');
+    expect(table).toContain('meta l4proto @lease iif != "lo" ip saddr . tcp dport @pairs drop');
+    expect(table).toContain('meta l4proto @lease iif != "lo" ip saddr . tcp sport @pairs drop');
     expect(table).not.toContain('output');
   });
 
@@ -50,7 +50,7 @@ describe('the table of a fault', () => {
     const pairs = [...PAIRS, { peer: '172.18.0.3', port: '9000/udp' }] as const;
     const block = { kind: 'pairs', how: 'reset', pairs } as const;
     const table = renderTable(TABLE, block, 60);
-    expect(table).toContain('@lease ip saddr . udp sport @pairs_udp drop');
+    expect(table).toContain('@lease iif != "lo" ip saddr . udp sport @pairs_udp drop');
     expect(table.match(/@lease/g)).toHaveLength(ruleCountOf(block));
     expect(renderTable(TABLE, { kind: 'loss', pairs, percent: 5 }, 60)).toContain(
       'udp dport @pairs_udp goto lossy',
@@ -71,7 +71,7 @@ describe('the table of a fault', () => {
   ] as const)('has no rule for %s without a lease that the kernel ends', (_, block) => {
     const lines = renderTable(TABLE, block, 60).split('\n');
     expect(lines).toContainEqual(expect.stringContaining('tcp timeout 60s, udp timeout 60s'));
-    const input = lines.slice(lines.findIndex((line) => line.includes('hook input')) + 1);
+    const input = lines.slice(lines.findIndex((line) => line.includes('hook ')) + 1);
     for (const rule of input.slice(
       0,
       input.findIndex((line) => line.includes('}')),

@@ -1,13 +1,14 @@
 /**
  * Renders a fault as one nftables table for a node's network namespace. The table is loaded atomically and lifted by
- * deleting it. Packets are dropped on INPUT: an OUTPUT drop would tell the sender, which makes recovery look faster
- * than it is. Every rule first checks a lease, a set whose elements expire, so that the fault ends by itself when the
- * lab is dead. Dropped packets are counted per pair. A delay drops nothing: it redirects what the node dials to a proxy
- * in the same namespace (delay-proxy.pl).
+ * deleting it. Packets are dropped as they arrive, before any redirect: a drop on the way out would tell the sender,
+ * which makes recovery look faster than it is. Every rule first checks a lease, a set whose elements expire, so that the
+ * fault ends by itself when the lab is dead. Dropped packets are counted per pair. A `proxy` block drops nothing: it
+ * redirects what other containers dial to the proxy in the same namespace.
  */
 import { isIP } from 'node:net';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
+import type { Route } from '../proxy/remote-proxy.ts';
 
 /** Prefix of the lab's tables. The lab touches no other table, such as those with Docker's DNS rules. */
 export const TABLE_PREFIX = 'aethel_lab';
@@ -20,23 +21,29 @@ export interface Pair {
 
 /** As the port of a pair in a cut: all other TCP and UDP packets of this peer. */
 export const OTHER_PORTS = -1;
-/** A delay leaves sockets with this firewall mark alone: the lab's own. Also in probe.pl and delay-proxy.pl. */
-const LAB_MARK = 0xae7;
 
 export type Block =
   | { readonly kind: 'pairs'; readonly how: 'drop' | 'reset'; readonly pairs: readonly Pair[] }
   | { readonly kind: 'loss'; readonly pairs: readonly Pair[]; readonly percent: number }
-  | { readonly kind: 'delay'; readonly pairs: readonly DelayedPair[] }
+  | ProxyBlock
   | { readonly kind: 'dns' };
 
-/** A destination whose outgoing connections go through a proxy in the node's own namespace. */
-export interface DelayedPair extends Pair {
-  readonly port: number;
-  /** where the proxy listens, on 127.0.0.1 */
-  readonly listen: number;
-  /** delay in each direction */
-  readonly ms: number;
-  readonly jitterMs: number;
+interface ProxyBlock {
+  readonly kind: 'proxy';
+  readonly routes: readonly Route[];
+  /** Of the node's networks. A client must share the first two bytes of its address with one. */
+  readonly gateways: readonly string[];
+}
+
+/**
+ * A server must see its client's address, for its access rules or to find its peers. So the proxy dials from a loopback
+ * address that ends as the client's does, and a rule puts the first two bytes back.
+ * @returns by these two bytes: those of the loopback address
+ */
+export function masksOf({ gateways }: ProxyBlock): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    gateways.map((one, i) => [address(one).split('.', 2).join('.'), `127.${128 + i}`]),
+  );
 }
 
 interface Counted {
@@ -94,10 +101,9 @@ export function renderRemoval(table: string): string {
   return `add table inet ${named(table)}\ndelete table inet ${table}\n`;
 }
 
-/** The number of rules in the chain that matches the packets: `detour` for a delay, else `input`. */
+/** The number of rules in the chain `input`. */
 export function ruleCountOf(block: Block): number {
-  if (block.kind === 'dns') return 1;
-  if (block.kind === 'delay') return block.pairs.length;
+  if (block.kind === 'dns' || block.kind === 'proxy') return 1;
   // Each set has two rules: for both ports of a packet, or for TCP and UDP.
   return 2 * setsOf(block.pairs).length;
 }
@@ -123,23 +129,8 @@ function renderBlock(block: Block): string {
     numgen random mod 100 < ${whole(block.percent, 99)} counter drop
   }
 `;
-    case 'delay': {
-      const detours = block.pairs.map(
-        ({ peer, port: to, listen }) =>
-          `    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr ${address(peer)} tcp dport ${port(to)} ` +
-          `counter redirect to :${port(listen)}\n`,
-      );
-      // Existing connections bypass the proxy, so they are reset and the node dials again. Redirected packets no longer
-      // have the peer's address, so the reset does not match them.
-      return `${renderPairs(block.pairs)}  chain detour {
-    type nat hook output priority -100; policy accept;
-${detours.join('')}  }
-  chain output {
-    type filter hook output priority -10; policy accept;
-    meta l4proto @lease meta mark != ${LAB_MARK} ip daddr . tcp dport @pairs counter reject with tcp reset
-  }
-`;
-    }
+    case 'proxy':
+      return renderProxy(block);
     case 'dns':
       return `  chain input {
     type filter hook input priority -10; policy accept;
@@ -147,6 +138,31 @@ ${detours.join('')}  }
   }
 `;
   }
+}
+
+/** Connections from this machine come from the gateway, and go straight to the node. */
+function renderProxy(block: ProxyBlock): string {
+  const masks = Object.entries(masksOf(block));
+  const listens = [...new Map(block.routes.map((route) => [port(route.port), port(route.listen)]))];
+  const ofPeers =
+    `meta l4proto @lease iif != "lo" ip saddr { ${masks.map(([prefix]) => `${prefix}.0.0/16`).join(', ')} } ` +
+    `ip saddr != { ${block.gateways.join(', ')} }`;
+  const detours = listens.map(([to, listen]) => `    ${ofPeers} tcp dport ${to} redirect to :${listen}\n`);
+  const unmasks = masks.map(
+    ([prefix, mask]) => `    ip saddr ${mask}.0.0/16 snat ip to ip saddr & 0.0.255.255 | ${prefix}.0.0\n`,
+  );
+  // A connection that is older than the table still has the node's port. It is reset, so that its client dials again.
+  return `  chain detour {
+    type nat hook prerouting priority -100; policy accept;
+${detours.join('')}  }
+  chain unmask {
+    type nat hook postrouting priority 100; policy accept;
+${unmasks.join('')}  }
+  chain input {
+    type filter hook input priority -10; policy accept;
+    ${ofPeers} tcp dport { ${listens.map(([to]) => to).join(', ')} } reject with tcp reset
+  }
+`;
 }
 
 /** Empty sets are left out. */
@@ -194,8 +210,8 @@ function renderChain(pairs: readonly Pair[], to: string): string {
 
 function renderHook(rules: readonly string[]): string {
   return `  chain input {
-    type filter hook input priority -10; policy accept;
-${rules.map((rule) => `    meta l4proto @lease ${rule}\n`).join('')}  }
+    type filter hook prerouting priority -150; policy accept;
+${rules.map((rule) => `    meta l4proto @lease iif != "lo" ${rule}\n`).join('')}  }
 `;
 }
 

@@ -5,13 +5,14 @@
  */
 import type { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { endOfLog } from '../../core/cluster.ts';
+import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../core/cluster.ts';
 import type {
   Answer,
   ClusterNode,
   Death,
   Endpoint,
   FreezeHow,
+  Hogs,
   NodeState,
   ProcessStatus,
   StateChange,
@@ -54,6 +55,8 @@ export interface NodeOptions {
 /** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
 const COMMANDS_MAX = 16;
 const PAUSE_TRIES = 3;
+/** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
+const MOVES_MAX = 4;
 /** The exit code of a process that SIGKILL ended. */
 export const KILLED = 137;
 /** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
@@ -143,6 +146,12 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return new Map(
       joined.map(([name, one]) => [name, [one.IPAddress, one.GlobalIPv6Address].filter(Boolean)]),
     );
+  }
+
+  get gateways(): readonly string[] {
+    const joined = Object.values(this.networkOwner.#info?.NetworkSettings.Networks ?? {});
+    // An internal network names none, but has one at its first address.
+    return joined.flatMap(({ Gateway, IPAddress }) => Gateway || IPAddress.replace(/\d+$/, '1') || []);
   }
 
   get address(): string {
@@ -329,6 +338,50 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return this.#serial.run(() => this.#thaw());
   }
 
+  /** Kills the node and restarts it while a placeholder holds its old address. @returns both addresses */
+  async startElsewhere(): Promise<{
+    readonly launchedAt: number;
+    readonly from: string;
+    readonly to: string;
+  }> {
+    const from = this.address;
+    const [network = ''] = this.networks.keys();
+    const holders: Container[] = [];
+    try {
+      for (let move = 0; move < MOVES_MAX; move += 1) {
+        await this.kill();
+        const holder = await this.modules.engine.container.dockerode.createContainer({
+          Image: FAULTS_IMAGE,
+          Labels: labelsOf(this.modules.runId),
+          HostConfig: { NetworkMode: network, CapDrop: ['ALL'], Init: true },
+        });
+        holders.push(holder);
+        await holder.start();
+        const { launchedAt } = await this.start();
+        if (this.address !== from) return { launchedAt, from, to: this.address };
+      }
+    } finally {
+      await Promise.allSettled(holders.map((holder) => holder.remove({ force: true })));
+    }
+    throw new NodeStartError(this.name, `it kept getting its old address ${from}`, '');
+  }
+
+  /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
+  async hog(count: number): Promise<Hogs> {
+    const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
+    const started = await this.inside(`for i in $(seq ${count}); do ${spin}; done`);
+    const pids = started
+      .split(/\s+/)
+      .filter((pid) => /^\d+$/.test(pid))
+      .join(' ');
+    const countAlive = `n=0; for p in ${pids}; do kill -0 $p 2>/dev/null && n=$((n+1)); done; echo $n`;
+    return {
+      alive: async () => Number(await this.inside(countAlive)),
+      cpuMs: () => this.cpuMs(),
+      stop: async () => void (await this.inside(`kill -TERM ${pids} 2>/dev/null; true`)),
+    };
+  }
+
   /** Replaces the container of a stopped node with one that has these changes. Named volumes stay. */
   recreate(changes: Omit<Changes, 'name'>): Promise<void> {
     return this.#serial.run(async () => {
@@ -364,6 +417,11 @@ export class ContainerNode implements RuledNode, ClusterNode {
   abandon(): Promise<void> {
     this.#isAbandoned = true;
     return this.#serial.run(async () => undefined);
+  }
+
+  /** What its log says about its end. */
+  protected lastWords(log: string): string {
+    return endOfLog(log);
   }
 
   protected died(death: Death): void {
@@ -431,7 +489,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   async #reportDeath(exitCode: number | null): Promise<void> {
-    this.died({ node: this.name, exitCode, said: endOfLog(await this.logs()) });
+    this.died({ node: this.name, exitCode, said: this.lastWords(await this.logs()) });
   }
 
   /** Starts the side container in the new namespace, and loads the rules that are in force. */

@@ -5,15 +5,12 @@ use Errno qw(EINPROGRESS);
 use Fcntl qw(F_SETFL O_NONBLOCK);
 use Socket qw(:DEFAULT inet_pton);
 
-# LAB_MARK of nft.ts: a delay does not redirect these connections.
-my ($SO_MARK, $LAB_MARK) = (36, 0xae7);
 my ($left, @targets) = @ARGV;
 my (@reaches, %waiting);
 for my $i (0 .. $#targets) {
     my ($host, $port) = $targets[$i] =~ /^(.*):(\d+)$/;
     my ($family, $pack) = $host =~ /:/ ? (AF_INET6, \&pack_sockaddr_in6) : (AF_INET, \&pack_sockaddr_in);
     socket(my $socket, $family, SOCK_STREAM, 0) or die "socket: $!";
-    setsockopt($socket, SOL_SOCKET, $SO_MARK, $LAB_MARK) or die "mark: $!";
     fcntl($socket, F_SETFL, O_NONBLOCK) or die "fcntl: $!";
     if (connect($socket, $pack->($port, inet_pton($family, $host)))) { $reaches[$i] = 'open' }
     elsif ($! == EINPROGRESS) { $waiting{$i} = $socket }

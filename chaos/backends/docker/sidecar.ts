@@ -1,6 +1,6 @@
 /**
- * A side container in a node's network namespace. It alone has NET_ADMIN there: it loads the rules and sends the
- * probes. The node's own container has neither the privilege nor the tools.
+ * A side container in a node's network namespace. It alone has NET_ADMIN there: it loads the rules, sends the
+ * probes and runs the proxy. The node's own container has neither the privilege nor the tools.
  */
 import { readFileSync } from 'node:fs';
 import type { GenericContainer, StartedTestContainer } from 'testcontainers';
@@ -8,8 +8,9 @@ import type { Endpoint } from '../../core/cluster.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { Reach } from '../matrix.ts';
+import { NODE_FLAGS, programFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
 import { parseTable, renderRemoval } from './nft.ts';
-import type { DelayedPair, Listing } from './nft.ts';
+import type { Listing } from './nft.ts';
 import { attach, Shell } from './shell.ts';
 import type { Streams } from './shell.ts';
 
@@ -17,7 +18,6 @@ import type { Streams } from './shell.ts';
 const PROBE_SECONDS = 0.7;
 
 const PROBE = readFileSync(new URL('./probe.pl', import.meta.url), 'utf8');
-const DELAY_PROXY = readFileSync(new URL('./delay-proxy.pl', import.meta.url), 'utf8');
 /**
  * Sends ten UDP headers to each host and port. They announce more data than follows, so the rules count them, and the
  * kernel then discards them. A real datagram could confuse the service.
@@ -28,17 +28,13 @@ while (my ($host, $port) = splice @ARGV, 0, 2) {
   socket(my $socket, $family, SOCK_RAW, 17) or die "socket: $!";
   send($socket, pack('n4', $port, $port, 99, 1), 0, $pack->(0, inet_pton($family, $host))) for 1 .. 10;
 }`;
-const countFile = (table: string): string => `/tmp/${table}.count`;
-const logFile = (table: string): string => `/tmp/${table}.log`;
-const pidFile = (table: string): string => `/tmp/${table}.pid`;
 
 export class Sidecar {
   readonly #container: StartedTestContainer;
   readonly #node: string;
   /** idle shells. Commands that overlap get one each */
   readonly #idle: Shell[] = [];
-  /** by table, what its proxy was started with */
-  readonly #delays = new Map<string, string>();
+  #proxy: Promise<RemoteProxy> | undefined;
 
   private constructor(node: string, container: StartedTestContainer) {
     this.#node = node;
@@ -98,33 +94,21 @@ export class Sidecar {
     return (await this.shell('timeout 2 getent hosts "$1" >/dev/null; echo $?', name)) === '0';
   }
 
-  /**
-   * Starts the proxy of a delay, unless it already runs with these settings. Resolves when it listens. Throws
-   * FaultError.
-   */
-  async delay(table: string, pairs: readonly DelayedPair[]): Promise<void> {
-    const words = pairs.flatMap(({ listen, peer, port, ms, jitterMs }) => [listen, peer, port, ms, jitterMs]);
-    const wanted = words.join(' ');
-    if (this.#delays.get(table) === wanted) return;
-    await this.endDelay(table);
-    const log = logFile(table);
-    const start = `perl -e "$1" -- ${table} ${countFile(table)} ${wanted} </dev/null >${log} 2>&1 &
-echo $! >${pidFile(table)}
-for i in $(seq 100); do grep -qx ready ${log} && exit 0; kill -0 $! || break; sleep 0.05; done
-cat ${log}; exit 1`;
-    await this.shell(start, DELAY_PROXY);
-    this.#delays.set(table, wanted);
+  /** The proxy in this namespace. The first call starts it. */
+  proxy(): Promise<RemoteProxy> {
+    return (this.#proxy ??= (async () => {
+      const files = programFiles();
+      for (const [name, source] of files) await this.shell(`printf %s "$1" >/tmp/${name}`, source);
+      const { input, output } = await this.#attach(['node', ...NODE_FLAGS, `/tmp/${files[0]?.[0]}`]);
+      return new RemoteProxy(input, output);
+    })());
   }
 
-  /** Stops the proxy, which closes its connections. */
-  async endDelay(table: string): Promise<void> {
-    if (this.#delays.delete(table))
-      await this.shell('kill "$(cat "$1")" 2>/dev/null; rm -f "$1"', pidFile(table));
-  }
-
-  /** Chunks that the proxy of this table has passed on. */
-  async delayed(table: string): Promise<number> {
-    return Number(await this.shell('cat "$1" 2>/dev/null || echo 0', countFile(table)));
+  /** Packets that this namespace has exchanged with others. */
+  async packets(): Promise<number> {
+    const rows = (await this.shell('cat /proc/net/dev', '')).matchAll(/^ *(?!lo:)\S+:((?: *\d+){16})/gm);
+    const counts = Array.from(rows, ([, row = '']) => row.trim().split(/ +/).map(Number));
+    return counts.reduce((sum, row) => sum + (row[1] ?? 0) + (row[9] ?? 0), 0);
   }
 
   /** @param argument is $1 of the script. @returns what it printed. Throws FaultError when it fails. */
@@ -198,6 +182,8 @@ async function faultsContainer(): Promise<GenericContainer> {
       // for captured packets, and for the here-strings of bash
       this.hostConfig.Tmpfs = { '/tmp': 'rw,noexec,size=16m' };
       this.hostConfig.PidsLimit = 64;
+      // When a node dies, the proxy must pass its close on before the engine removes the network.
+      this.hostConfig.CpuShares = 16_384;
     }
   }
   return new FaultsContainer(FAULTS_IMAGE).withPullPolicy(PullPolicy.neverPull());

@@ -67,7 +67,11 @@ export const LAB = {
   /** something that has a budget but could not be measured, and why */
   unmeasured: eventType('lab', 'unmeasured', z.strictObject({ ...measurement, why: LongText, budgetMs: ms })),
   /** a serving node exited unexpectedly; `said`: the end of its log; `exitCode` null: ended by a signal */
-  died: nodeEventType('lab', 'died', z.strictObject({ exitCode: z.int().nullable(), said: LongText })),
+  died: nodeEventType(
+    'lab',
+    'died',
+    z.strictObject({ exitCode: z.int().nullable(), said: LongText, isExcused: z.literal(true).optional() }),
+  ),
   /** a step exceeded its hard time limit, and the scenario ended here */
   limit: eventType('lab', 'limit', z.strictObject({ what: LongText, limitMs: ms, seen: LongText })),
 };

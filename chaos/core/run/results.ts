@@ -93,6 +93,33 @@ const Environment = z.strictObject({
 });
 export type Environment = z.infer<typeof Environment>;
 
+/** The first text of one kind, when it came on the history's clock, and how many of its kind there were. */
+const Said = z.strictObject({ text: Text, at: z.number(), times: Count });
+const Saids = z.array(Said).max(100).readonly();
+
+/** See ./diagnosis.ts. */
+const Diagnosis = z.strictObject({
+  nodes: z
+    .array(
+      z.strictObject({
+        node: z.string().max(100),
+        isVictim: z.boolean(),
+        /** also those that its target excuses */
+        deaths: Count,
+        firstError: Said.nullable(),
+        lines: Saids,
+      }),
+    )
+    .max(10_000)
+    .readonly(),
+  links: z
+    .array(z.strictObject({ from: Text, to: Text, isBroken: z.boolean() }))
+    .max(10_000)
+    .readonly(),
+  failedCalls: Saids,
+});
+export type Diagnosis = z.infer<typeof Diagnosis>;
+
 export const Results = z.strictObject({
   version: z.literal(VERSION),
   runId: z.string().max(100),
@@ -119,6 +146,8 @@ export const Results = z.strictObject({
   measurements: z.array(Measurement).max(100_000).readonly(),
   checks: z.array(CheckResult).max(1_000).readonly(),
   exceptions: z.array(Exception).max(1_000).readonly().optional(),
+  /** only for a target with a name, and only if its cluster has started */
+  diagnosis: Diagnosis.optional(),
   /** `harness: …`, `unsupported: …` or `inconclusive: …` */
   aborts: Texts,
   interrupted: z.boolean(),

@@ -26,6 +26,7 @@ import type { EvidenceFile, RunPlan, Proof, Results, Run } from './results.ts';
 import { abortOf } from './abort.ts';
 import type { Abort, AbortKind } from './abort.ts';
 import type { Scenario, ScheduleOptions } from '../scenario/scenario.ts';
+import { Diagnosing } from './diagnosis.ts';
 import { Judgement } from './judgement.ts';
 import { unprovenOf, verdictOf } from './verdict.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
@@ -86,6 +87,9 @@ class Running {
   readonly #directory: string;
   readonly #history: History;
   readonly #judgement: Judgement;
+  readonly #diagnosing = new Diagnosing();
+  /** redacted, by node */
+  readonly #logs = new Map<string, string>();
   readonly #secrets: Secrets;
   readonly #proofs: Proof[] = [];
   readonly #aborts: Abort[] = [];
@@ -104,6 +108,7 @@ class Running {
     this.#history = new History(path.join(this.#directory, FILES.history));
     this.#judgement = new Judgement(target, scenario, this.#nodes);
     this.#history.listen((op) => this.#judgement.add(op));
+    this.#history.listen((op) => this.#diagnosing.add(op));
     if (options.listener !== undefined) this.#history.listen(options.listener);
   }
 
@@ -149,6 +154,12 @@ class Running {
       measurements: measurements.map((one) => ({ ...one, ms: Number.isFinite(one.ms) ? one.ms : null })),
       checks,
       exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
+      ...(target.name !== undefined &&
+        this.#opened !== null && {
+          diagnosis: this.#diagnosing.end(this.#logs, this.#opened.cluster.dependencies, (ms) =>
+            this.#history.timeOf(ms),
+          ),
+        }),
       aborts: aborts.map(({ said }) => said),
       interrupted,
       cleanUp: this.#cleanUp,
@@ -173,10 +184,10 @@ class Running {
       schedule: planned,
       signal,
       progress,
-      died: ({ node, exitCode, said }) => {
-        this.#hasDeath = true;
+      died: ({ node, ...death }) => {
+        this.#hasDeath ||= death.isExcused !== true;
         progress(`${node} ended by itself`);
-        history.add(LAB.died.op({ exitCode, said: this.#secrets.redact(said) }, node));
+        history.add(LAB.died.op({ ...death, said: this.#secrets.redact(death.said) }, node));
       },
       secrets: this.#secrets,
       keepLogs: (started) => this.#keepLogs(started),
@@ -273,8 +284,12 @@ class Running {
   }
 
   async #keepLogs(nodes: Cluster['nodes']): Promise<void> {
-    const keep = async (node: Cluster['nodes'][number]): Promise<void> =>
-      writeFileSync(path.join(this.#directory, `${node.name}.log`), this.#secrets.redact(await node.logs()));
+    for (const { name } of nodes) this.#logs.set(name, '');
+    const keep = async (node: Cluster['nodes'][number]): Promise<void> => {
+      const log = this.#secrets.redact(await node.logs());
+      this.#logs.set(node.name, log);
+      writeFileSync(path.join(this.#directory, `${node.name}.log`), log);
+    };
     await Promise.allSettled(nodes.map(keep));
   }
 
@@ -283,7 +298,8 @@ class Running {
     if (cluster !== undefined) {
       this.#options.progress('cleaning up');
       await this.#keepLogs(cluster.nodes);
-      if (this.#opened?.isBorrowed !== true) this.#cleanUp = await cluster.close();
+      this.#opened?.release?.();
+      if (this.#opened?.release === undefined) this.#cleanUp = await cluster.close();
     }
     await this.#history.close();
   }

@@ -34,7 +34,11 @@ export function schemaOf(name: string, { fields, isForAll }: Verb): z.ZodObject 
 
 export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.ZodType<FileStep> {
   return z.looseObject({}).transform((given, context) => {
-    const [name = '', ...others] = Object.keys(given).filter((key) => verbs.has(key));
+    // The field of one verb may have the name of another.
+    const named = Object.keys(given).filter((key) => verbs.has(key));
+    const [name = '', ...others] = named.filter(
+      (key) => !named.some((one) => key in (verbs.get(one)?.fields ?? {})),
+    );
     const verb = others.length === 0 ? verbs.get(name) : undefined;
     const parsed = verb && schemaOf(name, verb).safeParse(given);
     const all = [...verbs.keys()].join(', ');
@@ -76,8 +80,9 @@ export function plannedOf(steps: readonly FileStep[], context: PlanContext): rea
   );
 }
 
-function* problemsOf({ who, fields, at, after, times, every }: FileStep, layout: Layout): Generator<string> {
-  const strange = problemOfWho(who, layout);
+function* problemsOf(step: FileStep, layout: Layout): Generator<string> {
+  const { verb, who, fields, at, after, times, every } = step;
+  const strange = problemOfWho(who, layout) ?? verb.problemOf?.(fields, layout) ?? null;
   if (strange !== null) yield strange;
   for (const role of (fields['ports'] ?? []) as readonly string[])
     if (!layout.ports.includes(role))

@@ -37,6 +37,8 @@ export interface Layout {
   readonly servers: readonly string[];
   /** the nodes of each service */
   readonly services: ReadonlyMap<string, readonly string[]>;
+  /** the nodes that others dial, and clients do not; those with the most dialling services first */
+  readonly dependencies?: readonly string[];
   /** the roles of all ports */
   readonly ports: readonly string[];
 }

@@ -1,6 +1,7 @@
 /** A verb of a scenario file: its fields, and the step that it stands for. */
 import { z } from 'zod';
 import type { FaultSpec } from '../fault-spec.ts';
+import type { Layout } from './scenario.ts';
 import type { PlanContext, StepBody } from './scheduled.ts';
 
 export interface Verb {
@@ -9,6 +10,8 @@ export interface Verb {
   readonly isForAll?: boolean;
   /** it is over at once, so `for` does not apply */
   readonly isInstant?: boolean;
+  /** @returns what is wrong with these parsed fields together; null: nothing */
+  problemOf?(fields: Readonly<Record<string, unknown>>, layout: Layout): string | null;
   /** @param fields as parsed. @throws ScenarioUnsupportedError */
   plan(nodes: readonly string[], fields: Readonly<Record<string, unknown>>, context: PlanContext): StepBody;
 }

@@ -55,6 +55,12 @@ export class Secrets {
     }
   }
 
+  /** Learns all that the other knows. */
+  adopt(other: Secrets): void {
+    for (const [length, parts] of other.#parts)
+      this.#parts.set(length, new Set([...parts, ...(this.#parts.get(length) ?? [])]));
+  }
+
   redact(text: string): string {
     const spans = placesIn(text).map(([start, end]) => ({ start, end, isSecret: true }));
     for (const [length, parts] of this.#parts)

@@ -7,7 +7,7 @@ import { allOrFirstError, makeScratchDirectory, NodeStartError, removeLabDirecto
 import type { Death } from '../../plugin.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import { freePorts } from '../cluster/processes/free-ports.ts';
-import { TcpProxy } from '../cluster/processes/proxy.ts';
+import { TcpProxy } from '../../plugin.ts';
 import { layoutOf, type LedgerLayout, type Placed } from './layout.ts';
 import { LedgerProcess } from './process.ts';
 

@@ -220,7 +220,7 @@ function renderMarks(
       >${svgSaid(label, translations, LABEL_LETTERS)}</text
     >`;
     return html`<g class="mark"
-      ><title>${node === '' ? label : `${node}: ${label}`}</title
+      ><title>${node === '' || label.startsWith(`${node}: `) ? label : `${node}: ${label}`}</title
       ><line x1="${x}" x2="${x}" y1="${LABELS - 14}" y2="${bottom}" />${row >= 0 ? text : null}</g
     >`;
   });

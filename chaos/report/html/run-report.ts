@@ -3,6 +3,7 @@
 import type { EvidenceFile, Results, TargetTexts } from '../../core/run/results.ts';
 import { quantile } from '../../core/util/quantile.ts';
 import type { Timeline } from '../timeline.ts';
+import { renderDiagnosis } from './diagnosis.ts';
 import { renderEnvironment } from './environment.ts';
 import { renderLatencies } from './latencies.ts';
 import { renderLanes } from './lanes.ts';
@@ -22,7 +23,13 @@ export interface ReportOf {
 export function renderReport(report: ReportOf): string {
   const { results, evidence, timeline, target = {} } = report;
   const { translations = {} } = target;
-  const pictures = html`${renderLanes(timeline, results.chapters ?? [], translations)} ${latencies(timeline)}`;
+  const { diagnosis, chapters = [] } = results;
+  const errors = (diagnosis?.nodes ?? []).flatMap(({ node, firstError }) =>
+    firstError === null ? [] : { node, at: firstError.at, label: `${node}: ${firstError.text}` },
+  );
+  const marks = [...timeline.marks, ...errors].toSorted((a, b) => a.at - b.at);
+  const pictures = html`${diagnosis === undefined ? null : renderDiagnosis(diagnosis)}
+  ${renderLanes({ ...timeline, marks }, chapters, translations)} ${latencies(timeline)}`;
   return renderPage(
     `${results.scenario}: ${results.verdict}`,
     html`${head(results, target)}${verdict(results)}${figures(report)}${pictures}

@@ -73,6 +73,9 @@ text.state{fill:#fff;font-weight:600;font-size:11px}
 .band text{fill:var(--bandline);font-weight:600}
 .mark line{stroke:var(--soft);stroke-dasharray:2 3}.mark text{text-anchor:middle}
 .cursor line{stroke:var(--focus);stroke-width:2}.cursor text{fill:var(--focus);font-weight:700;text-anchor:middle}
+.services path{fill:none;stroke:var(--faint);stroke-width:1.5}.services path.hit{stroke-dasharray:7 4}
+.services rect{fill:var(--ground);stroke:var(--faint)}.services text{text-anchor:middle;font-size:13px}
+.services .hit{stroke:var(--red);stroke-width:3}
 .dot{fill:var(--green);opacity:.7}
 line.budget{stroke:var(--bad);stroke-dasharray:5 4}text.budget{text-anchor:end;fill:var(--bad)}
 .meter{height:8px;border-radius:4px;background:var(--line);overflow:hidden;margin-top:7px}

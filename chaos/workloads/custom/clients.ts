@@ -1,6 +1,6 @@
 /** The clients of a user's workloads. They call the user's functions, and record each call and the final checks. */
 import { z } from 'zod';
-import type { ClusterNode } from '../../core/cluster.ts';
+import type { Cluster, ClusterNode } from '../../core/cluster.ts';
 import { budgetOf } from '../../core/history/properties.ts';
 import type { Claims } from '../../core/history/properties.ts';
 import { LimitExceededError, NotSteadyError } from '../../core/lab.ts';
@@ -46,6 +46,15 @@ const Items = z.array(
   z.union([z.string(), z.object({ id: z.string(), processed: z.union([z.boolean(), z.int().min(0)]) })]),
 );
 
+/** A cluster may outlive a run, with its items. */
+const LAST_IDS = new WeakMap<Cluster, number>();
+
+function nextIdOn(cluster: Cluster): number {
+  const id = (LAST_IDS.get(cluster) ?? 0) + 1;
+  LAST_IDS.set(cluster, id);
+  return id;
+}
+
 export class CustomClients implements Clients {
   readonly #lab: Lab;
   readonly #servers: readonly ClusterNode[];
@@ -60,7 +69,6 @@ export class CustomClients implements Clients {
   /** by workload: what its last list said about processing */
   readonly #shows = new Map<string, 'ids' | 'flags' | undefined>();
   #healedAt = 0;
-  #ids = 0;
 
   /** @param servers the nodes that clients use */
   constructor(lab: Lab, servers: readonly ClusterNode[], options: CustomOptions) {
@@ -135,7 +143,7 @@ export class CustomClients implements Clients {
   async #call({ name: workload, hasItems }: CustomWorkload, call: string, client: number): Promise<void> {
     const { history, secrets, cluster, random } = this.#lab;
     const node = this.#servers[client % this.#servers.length];
-    const [f, id] = [`${workload}.${call}`, `${cluster.runId.slice(-11)}-${(this.#ids += 1)}`];
+    const [f, id] = [`${workload}.${call}`, `${cluster.runId.slice(-11)}-${nextIdOn(cluster)}`];
     const { invokedAt, complete } = history.invoke({ f, value: { id, client }, node: node?.name });
     const giveUp = new AbortController();
     this.#open.set(giveUp, invokedAt);
@@ -218,7 +226,9 @@ export class CustomClients implements Clients {
   ): Promise<Returned> {
     let url: string;
     try {
-      const { host, port } = node?.endpoint() ?? {};
+      // This throws if the node does not run.
+      const direct = node?.endpoint();
+      const { host, port } = node?.stableEndpoint?.() ?? direct ?? {};
       url = `http://${host}:${port}`;
     } catch (error) {
       return { outcome: 'fail', error: errorMessage(error) };

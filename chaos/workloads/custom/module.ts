@@ -43,7 +43,7 @@ export function handleOf({ nodes }: Cluster, name: string): NodeHandle {
   };
   return {
     name,
-    endpoint: async (role) => node().endpoint(role),
+    endpoint: async (role) => node().stableEndpoint?.(role) ?? node().endpoint(role),
     exec: async (command) =>
       node().exec?.(command) ?? Promise.reject(new RangeError(`${name} is no container`)),
     logs: async () => node().logs(),

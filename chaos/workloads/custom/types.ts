@@ -51,7 +51,7 @@ export interface CustomFault {
 }
 
 export interface Context {
-  /** `http://host:port` of the clients' port, as it is now. A restart may change it */
+  /** `http://host:port` of the clients' port; see `NodeHandle.endpoint` */
   readonly url: string;
   /** Its calls reject if there is no such node. */
   readonly node: (name: string) => NodeHandle;
@@ -76,7 +76,12 @@ export interface FaultContext extends Omit<Context, 'url'> {
 export interface NodeHandle {
   /** `db`; of a replica: `web-1` */
   readonly name: string;
-  /** As seen from this machine. A restart may change it. @param role default: the clients' port */
+  /**
+   * A TCP port as this machine can dial it. It stays the same across restarts, until the lab ends. Faults of the link
+   * from `test` hit it. So do a partition and a latency of the node, unless several nodes serve clients and it is one.
+   * With a plug-in, it is the node's own port, which a restart may change.
+   * @param role default: the clients' port, or else the node's first
+   */
   endpoint(role?: string): Promise<{ readonly host: string; readonly port: number }>;
   /** Runs a command in its container. */
   exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;

@@ -17,7 +17,7 @@ export function cutPlan(spec: CutSpec): RulePlan {
   const rest = spec.ports === undefined ? [OTHER_PORTS] : [];
   return {
     kind: 'partition',
-    means: `${how === 'drop' ? 'drop' : 'reject with tcp reset'} on INPUT of ${portsInWords(spec)}`,
+    means: `${how === 'drop' ? 'drop' : 'reject with tcp reset'} on arrival at ${portsInWords(spec)}`,
     cuts,
     blockOf: (node, running) => {
       const pairs = pairsWith(node, running, (other) =>

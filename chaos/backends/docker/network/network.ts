@@ -1,32 +1,52 @@
 /** The network faults of containers. Each is a plan of nftables rules in the nodes' namespaces. */
 import { isIPv6 } from 'node:net';
-import type { DelaySpec, Network } from '../../../core/cluster.ts';
+import type { CutSpec, DelaySpec, Network } from '../../../core/cluster.ts';
+import { coversPort } from '../../../core/fault-spec.ts';
 import type { FaultSpec } from '../../../core/fault-spec.ts';
 import type { Check } from '../../../core/fault.ts';
+import { FOR_EVER_MS, TEST } from '../../../core/link.ts';
+import type { ConditionOf } from '../../../core/link.ts';
 import type { NetworkRules } from '../network-rules.ts';
 import { addressesOf } from '../network-rules.ts';
 import { cutPlan } from './cut.ts';
-import { delayPlan } from './delay.ts';
 import { dnsPlan } from './dns.ts';
 import { lossPlan } from './loss.ts';
+import { delayPlan, linkPlan } from './proxied.ts';
+import type { StableEndpoint } from './proxied.ts';
 import { RuleFault } from './rule-fault.ts';
+import type { RulePlan } from './rule-plan.ts';
 
 export interface NetworkHooks {
   /** @returns why the layout of the project rules this fault out; null: it does not */
   readonly whyNot?: (spec: FaultSpec) => string | null;
   /** Proves a delay with a request that the nodes answer. */
   readonly measureDelay?: (spec: DelaySpec) => Promise<readonly Check[]>;
+  readonly endpoints?: readonly StableEndpoint[];
 }
 
-export function networkOf(rules: NetworkRules, { whyNot, measureDelay }: NetworkHooks): Network {
+export function networkOf(rules: NetworkRules, hooks: NetworkHooks): Network {
+  const { whyNot, measureDelay, endpoints = [] } = hooks;
+  const ofSingles = endpoints.filter(({ isOfReplica }) => !isOfReplica);
   const hasIPv6 = (): boolean =>
     rules.running.some((node) => addressesOf(node, node).some((one) => isIPv6(one)));
   return {
-    cut: (spec) => new RuleFault(cutPlan(spec), rules),
+    cut: (spec) => new RuleFault(withEndpoints(cutPlan(spec), spec, ofSingles), rules),
     loss: (spec) => new RuleFault(lossPlan(spec), rules),
-    delay: (spec) => new RuleFault(delayPlan(spec, measureDelay ? () => measureDelay(spec) : null), rules),
+    delay: (spec) =>
+      new RuleFault(delayPlan(spec, ofSingles, measureDelay ? () => measureDelay(spec) : null), rules),
+    link: (about, conditionOf) => new RuleFault(linkPlan(about, conditionOf, endpoints), rules),
     dns: (spec) => new RuleFault(dnsPlan(spec), rules),
-    whyNot: (spec) =>
-      whyNot?.(spec) ?? (spec.kind === 'latency' && hasIPv6() ? 'a delay needs networks without IPv6' : null),
+    whyNot: (spec) => {
+      const isProxied = spec.kind === 'latency' || (spec.kind === 'link' && String(spec['from']) !== TEST);
+      return whyNot?.(spec) ?? (isProxied && hasIPv6() ? 'the proxy needs networks without IPv6' : null);
+    },
   };
+}
+
+/** A node that is isolated is also cut off from the test. */
+function withEndpoints(plan: RulePlan, spec: CutSpec, endpoints: readonly StableEndpoint[]): RulePlan {
+  const cut = spec.how === 'reset' ? { reset: true } : { latencyMs: FOR_EVER_MS };
+  const conditionOf: ConditionOf = ({ to, role }) =>
+    spec.isolated?.includes(to) === true && coversPort(spec, role) ? cut : null;
+  return { ...plan, proxied: { ...linkPlan(plan, conditionOf, endpoints).proxied, isAll: false } };
 }

@@ -26,12 +26,15 @@ export class RuleFault implements Fault {
   #ownTraffic: readonly Check[] | null = null;
   /** of the nodes that ran, and were not frozen, at the injection */
   #lives = new Lives([]);
+  #liftFromEndpoints: (() => void) | null = null;
   /** the counts at the last check, kept because deleting a table deletes its counters */
   #last = { count: 0, bytes: 0 };
 
   constructor(plan: RulePlan, rules: NetworkRules) {
     this.name = plan.kind;
-    this.means = `nftables: ${plan.means}, on a lease that the kernel ends`;
+    this.means = plan.proxied?.isAll
+      ? plan.means
+      : `nftables: ${plan.means}, on a lease that the kernel ends`;
     this.#plan = plan;
     this.#rules = rules;
   }
@@ -40,15 +43,18 @@ export class RuleFault implements Fault {
     await this.#rules.awaitRestarts();
     this.#before = await this.#look('before', options);
     this.#lives = new Lives(this.#rules.running.filter(({ state }) => state === 'running'));
-    return this.#rules.enforce(this.#plan);
+    this.#liftFromEndpoints = this.#plan.proxied?.impose() ?? null;
+    return this.#rules.enforce(this.#plan, this.#liftFromEndpoints !== null);
   }
 
   async lift(): Promise<number> {
+    this.#liftFromEndpoints?.();
     return this.#rules.withdraw(this.#plan);
   }
 
   async evidence(options: EvidenceOptions = {}): Promise<Evidence> {
     // Count before probing, or the lab's own packets would pass for the project's.
+    if (this.#plan.counted === undefined && this.#plan.proxied?.isAll === true) this.#ownTraffic = null;
     this.#ownTraffic ??= await this.#checkOwnTraffic();
     let standings = await this.#rules.read(this.#plan);
     const checks: Check[] = [
@@ -57,7 +63,7 @@ export class RuleFault implements Fault {
       ...standings.map(inForce),
       ...this.#rules.historyOf(this.#plan),
     ];
-    if (standings.length === 0)
+    if (standings.length === 0 && this.#liftFromEndpoints === null)
       checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
     let counted = this.#counted(standings);
     this.#own ??= new Set(counted.filter(({ holds }) => holds).map(keyOf));
@@ -98,7 +104,9 @@ export class RuleFault implements Fault {
     const { traffic } = plan;
     if (traffic === undefined) return [];
     const count = async (): Promise<number | 'excused' | null> => {
-      const standings = await rules.read(plan);
+      const proxied = plan.proxied?.hits() ?? 0;
+      if (proxied > 0) return proxied;
+      const standings = plan.proxied?.isAll === true ? [] : await rules.read(plan);
       const hits = standings.reduce((sum, standing) => sum + traffic.hitsAt(standing), 0);
       if (hits > 0) return hits;
       const awake = rules.running.filter((node) => node.state === 'running' && this.#lives.continues(node));
@@ -107,7 +115,7 @@ export class RuleFault implements Fault {
       );
       return isDue || this.#counted(standings).length === 0 ? null : 'excused';
     };
-    const hits = (await poll(count, OWN_TRAFFIC)) ?? 0;
+    const hits = (await poll(count, { ...OWN_TRAFFIC, ...(plan.proxied?.isAll && { everyMs: 20 }) })) ?? 0;
     return hits === 'excused'
       ? []
       : [{ claim: `the fault hit the target's own traffic ${hits} times`, holds: hits > 0 }];
@@ -123,7 +131,7 @@ export class RuleFault implements Fault {
   }
 
   async #look(when: 'before' | 'during' | 'after', { probes }: EvidenceOptions): Promise<readonly Check[]> {
-    const found = probes === false ? null : await this.#rules.matrix();
+    const found = probes === false || this.#plan.proxied?.isAll === true ? null : await this.#rules.matrix();
     return found === null ? [] : [{ ...found, claim: `${when}: ${found.claim}` }];
   }
 }
@@ -170,12 +178,12 @@ function inForce({ node, block, rendered, listing }: Standing): Check {
       pairsOf(block ?? rendered)
         .split(' ')
         .every((pair) => present.has(pair)) &&
-      listing.chains.get(rendered.kind === 'delay' ? 'detour' : 'input')?.length === ruleCountOf(rendered),
+      listing.chains.get('input')?.length === ruleCountOf(rendered),
   };
 }
 
 function pairsOf(block: Block): string {
-  return block.kind === 'dns' ? '' : namesOf(block.pairs);
+  return 'pairs' in block ? namesOf(block.pairs) : '';
 }
 
 function namesOf(pairs: readonly Pair[]): string {

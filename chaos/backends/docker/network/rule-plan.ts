@@ -8,6 +8,8 @@ export interface RulePlan extends Demand {
   readonly means: string;
   /** Absent if the fault need not hit any traffic. */
   readonly traffic?: Traffic;
+  /** the part of the fault that proxies perform */
+  readonly proxied?: Proxied;
   /** Checks of the kernel's and the proxies' counters. */
   counted?(rules: NetworkRules, standings: readonly Standing[]): readonly Counted[];
   measured?(rules: NetworkRules, standings: readonly Standing[]): Promise<readonly Check[]>;
@@ -15,6 +17,15 @@ export interface RulePlan extends Demand {
   readonly dials?: number;
   /** further checks after the fault is lifted */
   healed?(rules: NetworkRules): Promise<readonly Check[]>;
+}
+
+export interface Proxied {
+  /** the fault drops no packet, so probes between the nodes would show nothing */
+  readonly isAll: boolean;
+  /** Imposes its conditions on the stable endpoints. @returns how to lift them; null: it spares them all */
+  impose(): (() => void) | null;
+  /** how often a condition has had an effect */
+  hits(): number;
 }
 
 /** A fault that hits none of the project's own packets proves nothing about the project. */

@@ -9,12 +9,15 @@ import { parse } from 'yaml';
 import {
   allOrFirstError,
   BadFileError,
+  clockEnvironment,
+  CLOCKS_DIRECTORY,
   cloneContainer,
   ComposeCluster,
   connectEngine,
   ensureFaultsImage,
   FaultError,
   labelsOf,
+  lendClocks,
   NodeStartError,
   NUMBER_LABEL,
   runToEnd,
@@ -33,7 +36,6 @@ import {
   requireOtherImage,
 } from './image.ts';
 import { LatticeContainer, STATE_ROOT } from './node.ts';
-import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from './lend-clocks.ts';
 import { openCpuReader } from './cpu-reader.ts';
 import type { CpuReader } from './cpu-reader.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';

@@ -6,7 +6,7 @@ import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 /** Timers and clocks differ by a millisecond or two. */
 const SLACK_MS = 3;
 
-/** Measures from inside the affected node, because only its own connections go through the proxy. */
+/** Measures from inside the affected node, because the lab's own connections bypass the proxy. */
 export async function firstBytes(
   spec: DelaySpec,
   running: readonly ContainerNode[],

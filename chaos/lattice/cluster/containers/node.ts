@@ -1,20 +1,9 @@
 /** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
-import {
-  ContainerNode,
-  endOfLog,
-  FaultError,
-  FAULTS_IMAGE,
-  HOG_SECONDS_MAX,
-  KILLED,
-  labelsOf,
-  NodeStartError,
-} from '../../../plugin.ts';
+import { ContainerNode, endOfLog, fakedClock, FaultError, KILLED, NodeStartError } from '../../../plugin.ts';
 import type {
   Answer,
-  Container,
   Death,
   FreezeHow,
-  Hogs,
   NodeModules,
   NodeOptions,
   StateChange,
@@ -26,7 +15,6 @@ import type { Bank } from '../bank.ts';
 import { isCrash } from '../crash.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
-import { fakedClock } from './lend-clocks.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 
 /** Where docker-compose.yml mounts the volume that the replicas share. */
@@ -43,8 +31,6 @@ export interface LatticeModules extends NodeModules {
 /** The URL of a node that does not run. Its last one will not do: the engine may give that to another node. */
 const NOWHERE = 'http://127.0.0.1:1';
 const ABANDONED = 'it was given up';
-/** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
-const MOVES_MAX = 4;
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly idlePorts = IDLE_PORTS;
@@ -157,34 +143,6 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     return at;
   }
 
-  /** Kills the node and restarts it while a placeholder holds its old address. @returns both addresses */
-  async startElsewhere(): Promise<{
-    readonly launchedAt: number;
-    readonly from: string;
-    readonly to: string;
-  }> {
-    const from = this.address;
-    const [network = ''] = this.networks.keys();
-    const holders: Container[] = [];
-    try {
-      for (let move = 0; move < MOVES_MAX; move += 1) {
-        await this.kill();
-        const holder = await this.modules.engine.container.dockerode.createContainer({
-          Image: FAULTS_IMAGE,
-          Labels: labelsOf(this.modules.runId),
-          HostConfig: { NetworkMode: network, CapDrop: ['ALL'], Init: true },
-        });
-        holders.push(holder);
-        await holder.start();
-        const { launchedAt } = await this.start();
-        if (this.address !== from) return { launchedAt, from, to: this.address };
-      }
-    } finally {
-      await Promise.allSettled(holders.map((holder) => holder.remove({ force: true })));
-    }
-    throw new NodeStartError(this.name, `it kept getting its old address ${from}`, '');
-  }
-
   async image(): Promise<string> {
     return (await this.inspect()).Config.Image;
   }
@@ -194,22 +152,6 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     await this.stop();
     await this.recreate({ image });
     return this.start();
-  }
-
-  /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
-  async hog(count: number): Promise<Hogs> {
-    const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
-    const started = await this.inside(`for i in $(seq ${count}); do ${spin}; done`);
-    const pids = started
-      .split(/\s+/)
-      .filter((pid) => /^\d+$/.test(pid))
-      .join(' ');
-    const countAlive = `n=0; for p in ${pids}; do kill -0 $p 2>/dev/null && n=$((n+1)); done; echo $n`;
-    return {
-      alive: async () => Number(await this.inside(countAlive)),
-      cpuMs: () => this.cpuMs(),
-      stop: async () => void (await this.inside(`kill -TERM ${pids} 2>/dev/null; true`)),
-    };
   }
 
   tryWrite(characters: number): ReturnType<typeof tryWriteTo> {

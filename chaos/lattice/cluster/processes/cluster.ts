@@ -11,7 +11,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Bank } from '../bank.ts';
-import { TcpProxy } from './proxy.ts';
+import { TcpProxy } from '../../../plugin.ts';
 import { Links } from './links.ts';
 import type { Link } from './links.ts';
 import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';

@@ -4,8 +4,7 @@
  */
 import net from 'node:net';
 import { checkMatrix } from '../../../plugin.ts';
-import type { Check, Reach } from '../../../plugin.ts';
-import type { Condition, TcpProxy } from './proxy.ts';
+import type { Check, LinkCondition as Condition, Reach, TcpProxy } from '../../../plugin.ts';
 import type { Lung } from '../lungs.ts';
 
 /** The path that `from` uses to dial `to` over one lung. */

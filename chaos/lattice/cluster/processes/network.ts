@@ -4,7 +4,7 @@
  */
 import { coversPort, evidenceOf, holdsGrudge, isMutual, OWN_TRAFFIC, poll } from '../../../plugin.ts';
 import type { Check, CutSpec, Evidence, EvidenceOptions, Fault, Injected, Network } from '../../../plugin.ts';
-import type { Condition, ProxyCounts } from './proxy.ts';
+import type { LinkCondition as Condition, ProxyCounts } from '../../../plugin.ts';
 import type { Demand, Link, Links } from './links.ts';
 import { IDLE_PORTS } from '../ports.ts';
 import { lungsOf } from '../lungs.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { Grudges } from '../../../core/fault-spec.ts';
 import type { Fault } from '../../../core/fault.ts';
 import { poll } from '../../../core/util/poll.ts';
-import { TcpProxy } from './proxy.ts';
+import { TcpProxy } from '../../../backends/proxy/proxy.ts';
 import { networkOf } from './network.ts';
 import { Links } from './links.ts';
 import { oneWay, isolate } from '../../../core/grudges.ts';

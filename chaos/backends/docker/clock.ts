@@ -3,8 +3,10 @@
  * gives every node the library and holds the files that set its time.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { BackendUnavailableError, FAULTS_IMAGE, labelsOf, runOnce } from '../../../plugin.ts';
-import type { NodeClock } from '../../../plugin.ts';
+import { BackendUnavailableError } from '../../core/cluster.ts';
+import type { NodeClock } from '../../core/cluster.ts';
+import { labelsOf, runOnce } from './engine.ts';
+import { FAULTS_IMAGE } from './image.ts';
 
 export const CLOCKS_DIRECTORY = '/lab';
 const CLOCK_LIBRARY = `${CLOCKS_DIRECTORY}/libfaketimeMT.so.1`;

@@ -1,7 +1,7 @@
 /**
- * One directed link between two processes, as a TCP proxy that can cut it. It provides network faults
- * on machines without Docker. Several conditions may apply at once, and their effects combine. It imitates a firewall's
- * drop from outside both processes:
+ * One directed link as a TCP proxy. It runs in the lab, for links from a test or between processes, and in side
+ * containers (./proxy-program.ts). Several conditions may apply at once, and their effects combine. A `silence`
+ * imitates a firewall's drop where there is none:
  *
  *   silence     nothing is passed on and no close either; what was sent is kept, as the sender's kernel would keep it
  *   new ones    are accepted (a userspace listener cannot help it) and then hear nothing, so that dialling times out
@@ -10,15 +10,8 @@
  */
 import net from 'node:net';
 import { once } from 'node:events';
+import type { Condition, Direction, Silence } from '../../core/link.ts';
 import { Pipe } from './pipe.ts';
-import type { Direction, Silence } from './pipe.ts';
-
-/** What a fault does to a link. All fields are optional, and all given ones apply. */
-export interface Condition {
-  readonly silence?: Silence;
-  /** every connection is broken with a reset, and so is every new one */
-  readonly reset?: boolean;
-}
 
 /** What happened because of conditions, since the link was made. */
 export interface ProxyCounts {
@@ -32,9 +25,9 @@ export interface ProxyCounts {
 }
 
 export class TcpProxy {
-  readonly #target: () => { readonly host: string; readonly port: number };
+  readonly #target: (near: net.Socket) => net.TcpNetConnectOpts;
   readonly #server = net.createServer({ allowHalfOpen: true, noDelay: true }, (socket) =>
-    this.#accept(socket),
+    this.accept(socket),
   );
   readonly #pipes = new Set<Pipe>();
   readonly #conditions = new Set<Condition>();
@@ -44,15 +37,16 @@ export class TcpProxy {
   #timers = new Set<NodeJS.Timeout>();
   readonly #taps = new Set<{ readonly direction: Direction; readonly chunks: Buffer[] }>();
   #port = 0;
+  #isUsed = false;
 
-  /** @param target called for every connection: a restarted node may listen elsewhere */
-  constructor(target: () => { readonly host: string; readonly port: number }) {
+  /** @param target called for every connection: a restarted node may listen elsewhere. If it throws, that is a reset */
+  constructor(target: (near: net.Socket) => net.TcpNetConnectOpts) {
     this.#target = target;
   }
 
-  /** @returns the port on 127.0.0.1 */
-  async listen(): Promise<number> {
-    this.#server.listen(0, '127.0.0.1');
+  /** @param port default: a free one. @returns the port on 127.0.0.1 */
+  async listen(port = 0): Promise<number> {
+    this.#server.listen(port, '127.0.0.1');
     await once(this.#server, 'listening');
     const address = this.#server.address();
     if (address === null || typeof address === 'string') throw new Error('the proxy has no port');
@@ -62,6 +56,11 @@ export class TcpProxy {
 
   get port(): number {
     return this.#port;
+  }
+
+  /** Whether anybody has dialled it. */
+  get isUsed(): boolean {
+    return this.#isUsed;
   }
 
   get counts(): ProxyCounts {
@@ -101,9 +100,7 @@ export class TcpProxy {
   }
 
   #apply(): void {
-    if ([...this.#conditions].some(({ reset }) => reset)) {
-      for (const pipe of this.#pipes) this.#reset(pipe);
-    }
+    for (const pipe of this.#pipes) if (!this.#resets(pipe)) pipe.wake();
     const silence = silenceOf(this.#conditions);
     if (silence !== null) {
       this.#silentAt ??= performance.now();
@@ -124,14 +121,23 @@ export class TcpProxy {
     this.#timers.add(timer);
   }
 
-  #reset(pipe: Pipe): void {
+  /** @returns whether a condition has reset it */
+  #resets(pipe: Pipe): boolean {
+    const resetting = [...this.#conditions].filter(({ reset }) => reset);
+    if (resetting.length === 0) return false;
+    for (const { hit } of resetting) hit?.();
     this.#counts.resets += 1;
+    this.#pipes.delete(pipe);
     pipe.reset();
+    return true;
   }
 
-  /** A TCP handshake needs both directions, so even a one-way silence makes a new connection fully silent. */
-  #accept(near: net.Socket): void {
-    const pipe = new Pipe(near, this.#target(), {
+  /** Takes a connection, which must allow half-closes. A handshake needs both directions, so any silence hits it fully. */
+  accept(near: net.Socket): void {
+    this.#isUsed = true;
+    const pipe = new Pipe(near, {
+      conditions: this.#conditions,
+      dial: () => net.connect({ ...this.#target(near), noDelay: true, allowHalfOpen: true }),
       kept: (bytes) => {
         this.#counts.chunks += 1;
         this.#counts.bytes += bytes;
@@ -142,9 +148,8 @@ export class TcpProxy {
       ended: () => this.#pipes.delete(pipe),
     });
     this.#pipes.add(pipe);
-    if ([...this.#conditions].some(({ reset }) => reset)) {
-      this.#reset(pipe);
-    } else if (this.#silentAt !== null) {
+    if (this.#resets(pipe)) return;
+    if (this.#silentAt !== null) {
       this.#counts.dials += 1;
       pipe.silence('both');
     } else {

@@ -1,4 +1,4 @@
-import { faketime } from './lend-clocks.ts';
+import { faketime } from './clock.ts';
 describe('the line that libfaketime reads', () => {
   it.each([
     ['nothing', 0, 0, 60_000, '+0.000 x1.000000'],

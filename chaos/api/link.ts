@@ -1,0 +1,108 @@
+/** The faults of one link, as methods. Each is a step `link` of a scenario. */
+import type { Duration, Step } from './types.ts';
+
+/** `request`: from the client to the server. `answer`: back. */
+export interface Way {
+  /** default: both */
+  readonly on?: 'request' | 'answer';
+}
+
+/** Which requests a fault hits. A request is what the client sends in one piece; its answer is what comes back next. */
+export interface Aim {
+  /** Its first 8 KiB, as UTF-8, must contain this text, match this pattern, or pass this function. */
+  readonly match?: string | RegExp | ((request: string) => boolean);
+  /** a method and a path of plain HTTP, like `POST /orders/*` */
+  readonly http?: string;
+  /** how many of them; default 1 */
+  readonly first?: number | 'all';
+}
+
+/** `request` (default): before the server has acted. `answer`: afterwards. */
+export type Moment = Way & Aim;
+
+/** Each method resolves when its fault is in force. `heal` of that throws unless it has hit traffic. */
+export class Link<Fault> {
+  readonly #inject: (fields: Step) => Promise<Fault>;
+  readonly #register: (predicate: (request: string) => boolean) => number;
+
+  /** Not public: `lab.link` makes one. */
+  constructor(
+    inject: (fields: Step) => Promise<Fault>,
+    register: (predicate: (request: string) => boolean) => number,
+  ) {
+    this.#inject = inject;
+    this.#register = register;
+  }
+
+  /** All data arrives later, in each direction, also on connections that are open. */
+  latency(by: Duration, options: Way & { readonly jitter?: Duration } = {}): Promise<Fault> {
+    return this.#inject({ ...options, latency: by });
+  }
+
+  /** For each connection. */
+  rate(bytesPerSecond: number, options: Way = {}): Promise<Fault> {
+    return this.#inject({ ...options, rate: bytesPerSecond });
+  }
+
+  /** Nothing arrives until the heal, and nobody is told. */
+  blackHole(options: Way = {}): Promise<Fault> {
+    return this.#inject({ ...options, 'black-hole': true });
+  }
+
+  /** Open and new connections are reset. */
+  reset(): Promise<Fault> {
+    return this.#inject({ reset: true });
+  }
+
+  /** A connection is closed when so many more bytes have passed in one direction. */
+  closeAfter(bytes: number, options: Way = {}): Promise<Fault> {
+    return this.#inject({ ...options, 'close-after': bytes });
+  }
+
+  /** Data arrives in pieces of so many bytes, a millisecond apart. */
+  slice(bytes: number, options: Way = {}): Promise<Fault> {
+    return this.#inject({ ...options, slice: bytes });
+  }
+
+  /** The other side learns of a close so much later. */
+  slowClose(by: Duration, options: Way = {}): Promise<Fault> {
+    return this.#inject({ ...options, 'slow-close': by });
+  }
+
+  /** The server never gets the request, and the connection is closed. */
+  loseRequest(aim: Aim = {}): Promise<Fault> {
+    return this.#aimed({ lose: 'request' }, aim);
+  }
+
+  /** The server acts, and the connection is closed in place of its answer. */
+  loseAnswer(aim: Aim = {}): Promise<Fault> {
+    return this.#aimed({ lose: 'answer' }, aim);
+  }
+
+  /** The connection is closed in the middle of the answer. */
+  halfAnswer(aim: Aim = {}): Promise<Fault> {
+    return this.#aimed({ lose: 'half-answer' }, aim);
+  }
+
+  /** Holds the request or its answer, at most until the heal. */
+  delay(by: Duration, options: Moment = {}): Promise<Fault> {
+    return this.#aimed({ delay: by }, options);
+  }
+
+  /** The client of plain HTTP gets this status, without a body. */
+  status(status: number, options: Moment = {}): Promise<Fault> {
+    return this.#aimed({ status }, options);
+  }
+
+  #aimed(effect: Step, { match, ...options }: Moment): Promise<Fault> {
+    if (match === undefined) return this.#inject({ ...options, ...effect });
+    if (typeof match !== 'function' && typeof match !== 'string' && typeof match?.source !== 'string')
+      return Promise.reject(new TypeError('match must be a text, a regular expression or a function'));
+    const test = typeof match === 'function' ? match : (request: string) => request.search(match) >= 0;
+    // A pattern can be recorded and replayed. Only its flags need a function.
+    const pattern = typeof match === 'string' ? match.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&') : undefined;
+    const source = typeof match === 'object' && match.flags === '' ? match.source : pattern;
+    const aim = source === undefined ? { predicate: this.#register(test) } : { match: source };
+    return this.#inject({ ...options, ...aim, ...effect });
+  }
+}

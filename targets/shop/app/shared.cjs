@@ -1,0 +1,16 @@
+const { Pool } = require('pg');
+
+/** BUG names the mistakes that are switched on. Without it, the shop is the repaired twin. */
+const bug = (name) => (process.env.BUG ?? '').split(',').includes(name);
+const log = (what) => (error) => console.error(`${what}: ${error.message || error.code}`);
+
+const pool = new Pool({
+  connectionString: process.env.DATABASE_URL,
+  max: 5,
+  connectionTimeoutMillis: 700,
+  query_timeout: 700,
+});
+pool.on('connect', (client) => client.on('error', () => {}));
+if (!bug('idle-error')) pool.on('error', log('idle client'));
+
+module.exports = { bug, log, pool, redis: { host: 'redis', retryStrategy: () => 300 } };

@@ -1,0 +1,12 @@
+const { Worker } = require('bullmq');
+const { log, pool, redis } = require('./shared.cjs');
+
+const ship = async ({ data }) =>
+  void (await pool.query('update orders set shipped = true where id = $1', [data.id]));
+new Worker('ship', ship, {
+  connection: redis,
+  concurrency: 4,
+  drainDelay: 1,
+  lockDuration: 3000,
+  stalledInterval: 2000,
+}).on('error', log('worker'));

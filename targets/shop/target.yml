@@ -1,0 +1,11 @@
+name: shop
+compose: [compose.yml]
+services:
+  proxy: { ports: { http: 80 } }
+  api: { ports: { api: 3000 } }
+  worker: {}
+  db: { ports: { sql: 5432 } }
+  redis: { ports: { redis: 6379 } }
+clients: { port: http }
+module: workload.js
+claims: { recovery: 5s, all-processed: 6s }

@@ -1,0 +1,70 @@
+/**
+ * targets/shop as a team would test it: from the tarball, without root. ROUNDS=5 repeats the tests, and BUSY=4 runs
+ * busy loops beside the twin.
+ */
+import { spawn } from 'node:child_process';
+import { chmodSync, cpSync, readdirSync } from 'node:fs';
+import path from 'node:path';
+import manifest from '../../package.json' with { type: 'json' };
+import { ROOT } from '../../scripts/packing.ts';
+import { run } from '../secondday/docker.ts';
+import { newDirectory } from '../support/directory.ts';
+import { Project } from './project.ts';
+
+/** By bug: what the message of its test must say. */
+const CAUSES = {
+  'idle-error': /api ended with exit code 1.*Error: Connection terminated unexpectedly/s,
+  leak: /timeout exceeded when trying to connect/,
+  double: /is listed 2 times/,
+  'dual-write': /was never processed.*enqueue: /s,
+  'cache-hang': /orders\.browse at proxy took \d+ ms/,
+  'stale-ip': /new in the log of proxy:\s+\d+ × .*upstream/,
+  'no-drain': /reports\.report at proxy began before the stop, and failed: 502/,
+};
+const ROUNDS = Array.from({ length: Number(process.env['ROUNDS'] ?? 1) }, (_, i) => i + 1);
+const BUSY = Number(process.env['BUSY'] ?? 0);
+
+const project = new Project();
+
+beforeAll(async () => {
+  const release = newDirectory();
+  chmodSync(release, 0o755);
+  await run('npm', ['run', 'release', '--', '--only', 'lab', '--out', release], { cwd: ROOT });
+  const tarball = path.join(release, readdirSync(release).find((name) => name.endsWith('.tgz')) ?? '');
+  cpSync(path.join(ROOT, 'targets/shop'), project.directory, { recursive: true });
+  await project.install(`--save-dev --ignore-scripts ${tarball} jest@${manifest.devDependencies.jest}`);
+});
+afterAll(() => project.remove());
+
+describe.each(ROUNDS)('round %i', () => {
+  it(`the twin passes all tests, beside ${BUSY} busy loops`, async () => {
+    const loops = Array.from({ length: BUSY }, () =>
+      spawn('timeout', ['600', 'sh', '-c', 'while :; do :; done'], { detached: true, stdio: 'ignore' }),
+    );
+    try {
+      expect((await project.succeeds('jest')).stderr).toMatch(/Tests: +7 passed/);
+    } finally {
+      for (const loop of loops) loop.kill();
+    }
+  });
+
+  it.each(Object.entries(CAUSES))('the bug %s fails its test, which names the cause', async (BUG, cause) => {
+    const { stderr } = await project.start(`jest -t ^${BUG}`, { BUG }).ended;
+    expect(stderr).toMatch(/verdict: fail|has ended: fail/);
+    expect(stderr).toMatch(cause);
+  });
+});
+
+it('the draft of `new` breaks each dependency, and does not pass a page that needs none', async () => {
+  const env = { BUG: Object.keys(CAUSES).join() };
+  await project.succeeds('aethel-chaos new', env);
+  expect(project.read('resilience/first.yml').match(/link: \w+/g)).toEqual([
+    'link: redis',
+    'link: db',
+    'link: api',
+  ]);
+  const { code, stdout } = await project.start('aethel-chaos run --target resilience/target.yml', env).ended;
+  expect(stdout).toMatch(/no call needed .*redis.*, so faults there prove nothing/);
+  expect(stdout).toMatch(/may-restart excuses: .*api/);
+  expect(code).toBe(2);
+});
