@@ -191,8 +191,9 @@ function sourcesOf(name: string, { services, nodes: names }: Layout): readonly s
   return services.get(name) ?? (name === TEST || names.includes(name) ? [name] : []);
 }
 
-function inWords({ kind: _, nodes: to, from, ...options }: LinkSpec): string {
-  const words = Object.entries(options).map(([name, value]) => `${name} ${JSON.stringify(value)}`);
+function inWords({ nodes: to, from, ...options }: LinkSpec): string {
+  const given = Object.entries(options).filter(([name]) => name in OPTIONS);
+  const words = given.map(([name, value]) => `${name} ${JSON.stringify(value)}`);
   return `a proxy from ${from?.join(', ') ?? 'all'} to ${to.join(', ')}: ${words.join(', ')}`;
 }
 

@@ -49,7 +49,7 @@ app.get('/orders', async ({ query: { ref, customer } }, response) => {
     await query(`select ref, item, shipped from orders where ${filter} order by id desc`, [ref, customer]),
   );
 });
-app.use((error, request, response, _) => {
+app.use((error, request, response, _next) => {
   log(`${request.method} ${request.path}`)(error);
   response.status(503).json({ error: error.message });
 });
@@ -60,11 +60,11 @@ async function sweep() {
   for (const { id } of rows) await enqueue(id);
 }
 
-(async () => {
+void (async () => {
   const schema = `create table if not exists orders (id serial, ref text ${bug('double') ? '' : 'unique'},
     customer text, item text, shipped bool default false, at timestamptz default now())`;
   for (let i = 0; i < 200 && !(await pool.query(schema).catch(log('schema'))); i++) await sleep(300);
-  if (!bug('dual-write')) setInterval(() => sweep().catch(log('sweep')), 1000);
+  if (!bug('dual-write')) setInterval(() => void sweep().catch(log('sweep')), 1000);
   const server = app.listen(3000);
   if (bug('no-drain')) return;
   process.on('SIGTERM', () => {
