@@ -59,7 +59,7 @@ export class Lab implements AsyncDisposable {
     return new LabBuilder({ subject: { target: file } });
   }
 
-  /** Containers that run already, by service. Their ports are those that they expose. They run again when the lab ends. */
+  /** Containers that run already, by service, with their published ports. They run again when the lab ends. */
   static containers(services: Readonly<Record<string, Container | readonly Container[]>>): LabBuilder {
     const idsOf = (given: Container | readonly Container[]): readonly string[] =>
       [given].flat().map((one) => (typeof one === 'string' ? one : one.getId()));
@@ -110,7 +110,7 @@ export class Lab implements AsyncDisposable {
     );
   }
 
-  /** Cuts these nodes off from all others. The lab's clients still reach them. @param options `port`: the only role to cut */
+  /** Cuts these nodes off from all others, but not from the lab's probes. @param options `port`: only this role */
   partition(
     who: Who,
     options: {
@@ -243,7 +243,7 @@ export class LabBuilder {
     return new LabBuilder({ ...this.#request, isShared: true }, this.#extensions, {});
   }
 
-  /** Removes the shared project. `aethel-chaos/jest` does that after the last test, and so does the end of the process. */
+  /** Removes the shared project. So does `aethel-chaos/jest` after the last test, or the end of the process. */
   async close(): Promise<void> {
     await this.#shared?.process?.close();
   }

@@ -37,7 +37,6 @@ replace('../core/run/run-directory.ts', () => ({
 }));
 replace('../compose/open.ts', () => ({
   targetOf: null,
-  readCheckedTarget: null,
   readTarget: async () => ({
     ...schemaOf(fakeTarget(() => undefined)),
     name: 'shop',

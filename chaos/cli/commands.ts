@@ -32,7 +32,8 @@ import { addToJson } from '../core/util/json-output.ts';
 import { IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import * as targets from '../compose/commands.ts';
-import { readCheckedTarget, readTarget } from '../compose/open.ts';
+import { readCheckedTarget } from '../compose/checked.ts';
+import { readTarget } from '../compose/open.ts';
 import { scaffold } from '../compose/scaffold.ts';
 import { readText } from '../core/util/files.ts';
 

@@ -12,13 +12,8 @@ import { claimsOf } from '../core/scenario/file.ts';
 import { TargetCluster } from './cluster.ts';
 import { schemaOf } from './schema.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
-import { newRunId } from '../core/run/run-directory.ts';
-import { lacksInImage, lacksInProject } from './abilities.ts';
-import type { Lacks } from './abilities.ts';
-import { builtImageOf, readProject } from './project.ts';
-import { refuseUnfit } from './refusals.ts';
 import { randomScenario, readGate, readScenario } from './scenarios.ts';
-import { environmentOf, readDescription, scaled } from './target.ts';
+import { readDescription, scaled } from './target.ts';
 import type { Description } from './target.ts';
 import { fill } from './template.ts';
 import type { Variables } from './template.ts';
@@ -26,30 +21,6 @@ import type { Variables } from './template.ts';
 /** Reads a target file with its adapter and the scenarios of its gate, or imports a module. @throws BadFileError */
 export async function readTarget(file: string): Promise<Target> {
   return isTargetModule(file) ? importTarget(file) : targetOf(await readDescription(file));
-}
-
-/** As `readTarget`, with `readChecked`. @throws BadFileError */
-export async function readCheckedTarget(file: string): Promise<Target> {
-  return isTargetModule(file) ? importTarget(file) : targetOf(await readChecked(file));
-}
-
-/** Also reads the compose files, and looks at the images: they rule out some faults. @throws BadFileError */
-export async function readChecked(file: string): Promise<Description> {
-  const description = await readDescription(file);
-  const env = environmentOf(description, { ...description.variables, secret: 'secret' });
-  const project = await readProject(description, 'check', { env });
-  await refuseUnfit(project, description);
-  const engine = await connectEngine().catch(() => null);
-  const lacks: Record<string, Lacks> = {};
-  for (const name of Object.keys(description.services)) {
-    const { image = '', build } = project.services[name] ?? {};
-    const own = build === undefined ? image : builtImageOf(description, name);
-    lacks[name] = {
-      ...(engine && (await lacksInImage(engine, own, newRunId()))),
-      ...lacksInProject(name, project),
-    };
-  }
-  return { ...description, project, lacks };
 }
 
 /** @param stableMs see `recoveryWorkload`. @throws BadFileError */

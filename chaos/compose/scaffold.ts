@@ -173,9 +173,10 @@ export function draftOf(
   const cut = links.length > 0 ? undefined : listed.find((one) => busy?.includes(one.name) ?? hasPeers);
   if (cut === undefined && hasPeers && links.length === 0)
     tell('no cut: the services exchanged no packets while a client was asking');
+  const andCut = cut || links.length > 0 ? ', and after a cut' : '';
   const experiment = {
     name: 'first',
-    hypothesis: `The project serves again after each service was killed${cut || links.length > 0 ? ', and after a cut' : ''}.`,
+    hypothesis: `The project serves again after each service was killed${andCut}.`,
     steps: [
       ...kills.toReversed(),
       ...links.toReversed(),
@@ -191,7 +192,7 @@ const GUESSED_HEAD = `# A guess from the files alone. Do not list jobs. Check tw
 #   ports    the lab proves a cut by probing these, so list all on which the services talk to each other
 `;
 const STEADY_HEAD = `#   steady   should fail when your users would notice:
-#            a page that needs the database is better than /health; faults of services that it does not need prove nothing
+#            a page that needs the database is better than /health, or the run is inconclusive
 #            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
 `;
 const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, link, loss, latency or dns.

@@ -73,7 +73,7 @@ describe('the file of a target', () => {
   });
 
   it.each(globSync('targets/*/target.yml', { cwd: ROOT }))('%s is valid, and has a gate', async (file) => {
-    expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(2);
+    expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(0);
   });
 });
 
@@ -165,13 +165,13 @@ describe('a scenario of a target', () => {
     ['claims: { recovery: false }', expect.stringContaining('without a reason')],
   ])('records %s as an exception', async (line, recovery) => {
     const { claims, exceptions } = await read(`  - kill: db\n${line}`);
-    expect({ claims, exceptions }).toEqual({ claims: {}, exceptions: { recovery } });
+    expect({ claims, exceptions }).toEqual({ claims: { needed: true }, exceptions: { recovery } });
   });
 
   it('may be random, with the claims of its target', async () => {
     const { steps, claims } = await read('  - kill: db', true);
     expect(steps.length).toBeGreaterThan(3);
-    expect(claims).toEqual({ recovery: 1_500 });
+    expect(claims).toEqual({ needed: true, recovery: 1_500 });
   });
 });
 

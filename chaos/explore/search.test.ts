@@ -1,6 +1,7 @@
 import { LATTICE } from '../lattice/target.ts';
 import { scheduleOf } from '../core/run/run.ts';
-import { choicesOf, KINDS, MOMENTS } from './draw.ts';
+import { seeded } from '../core/util/seeded.ts';
+import { choicesOf, drawRun, KINDS, MOMENTS, sparedBy } from './draw.ts';
 import type { Drawn, KindName } from './draw.ts';
 import { Search } from './search.ts';
 import type { Attempt } from './search.ts';
@@ -20,6 +21,22 @@ describe('the search', () => {
     expect(new Set(steps.map(({ moment }) => moment))).toEqual(new Set(MOMENTS));
     const swarms = played.map((own) => [...new Set(own.map(({ kind }) => kind))].toSorted().join());
     expect(new Set(swarms).size).toBeGreaterThan(20);
+  });
+
+  it('begins with the dependencies, and soon leaves no service spared', () => {
+    const nodes = ['proxy', 'api', 'worker', 'db', 'redis'];
+    const services = new Map(nodes.map((name) => [name, [name]]));
+    const layout = { nodes, servers: ['proxy'], services, ports: [], dependencies: ['db', 'redis', 'api'] };
+    const [choices, random] = [choicesOf(layout, Object.keys(KINDS) as KindName[]), seeded(1)];
+    const first = drawRun(choices, [], random);
+    expect(first[0]).toMatchObject({ kind: 'lost-answer', who: 'db' });
+    expect(sparedBy([...first.slice(0, 1), { kind: 'kill', who: 'all' }], layout)).toEqual([
+      'proxy',
+      'api',
+      'worker',
+      'redis',
+    ]);
+    expect(sparedBy([...first, ...drawRun(choices, first, random)], layout)).toEqual([]);
   });
 
   it('draws the same schedules from the same seed only', async () => {

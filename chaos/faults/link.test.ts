@@ -1,4 +1,4 @@
-/** The faults of a link on real sockets: with the proxy in this process, and with it as the program of a side container. */
+/** The faults of a link on real sockets: with the proxy in this process, and as the program of a side container. */
 import { spawn } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
 import { once } from 'node:events';

@@ -99,6 +99,7 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
       does: 'A proxy disturbs the TCP traffic to the nodes. See [links](scenarios.md#links).',
       proof: 'The proxy has changed data or a connection of the project.',
     },
+    examples: ({ nodes: [first] }) => ({ latency: { nodes: [first], latency: 20 } }),
     whyNot: (spec) =>
       spec.predicate !== undefined && predicates === undefined
         ? 'its predicate exists only in the test that has injected it'

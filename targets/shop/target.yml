@@ -9,3 +9,5 @@ services:
 clients: { port: http }
 module: workload.js
 claims: { recovery: 5s, all-processed: 6s }
+gate:
+  - experiment: dependencies.yml

@@ -1,9 +1,9 @@
 /**
  * Renders a fault as one nftables table for a node's network namespace. The table is loaded atomically and lifted by
  * deleting it. Packets are dropped as they arrive, before any redirect: a drop on the way out would tell the sender,
- * which makes recovery look faster than it is. Every rule first checks a lease, a set whose elements expire, so that the
- * fault ends by itself when the lab is dead. Dropped packets are counted per pair. A `proxy` block drops nothing: it
- * redirects what other containers dial to the proxy in the same namespace.
+ * which makes recovery look faster than it is. Every rule first checks a lease, a set whose elements expire, so that
+ * the fault ends by itself when the lab is dead. Dropped packets are counted per pair. A `proxy` block drops nothing:
+ * it redirects what other containers dial to the proxy in the same namespace.
  */
 import { isIP } from 'node:net';
 import { isTcp, numberOf } from '../../core/util/port.ts';

@@ -1,7 +1,7 @@
 /**
  * The proxies in front of one node, as a program of its side container. nftables redirects the connections of other
- * containers here. The lab (./remote-proxy.ts) gives orders and gets reports, one line of JSON each. This file and those
- * that it imports are copied into the container, so they load nothing but Node's own modules.
+ * containers here. The lab (./remote-proxy.ts) gives orders and gets reports, one line of JSON each. This file and its
+ * imports are copied into the container, so they load nothing but Node's own modules.
  */
 import { once } from 'node:events';
 import net from 'node:net';

@@ -132,7 +132,7 @@ export class TcpProxy {
     return true;
   }
 
-  /** Takes a connection, which must allow half-closes. A handshake needs both directions, so any silence hits it fully. */
+  /** Takes a connection, which must allow half-closes. Any silence hits it fully: a handshake goes both ways. */
   accept(near: net.Socket): void {
     this.#isUsed = true;
     const pipe = new Pipe(near, {

@@ -33,8 +33,8 @@ export function renderDiagnosis(diagnosis: Diagnosis): Markup {
     <h2 id="services-title">${both('What the services said', 'O que os serviços disseram')}</h2>
     <p class="note">
       ${both(
-        'Kinds of log line that came after the first fault and never before it, the first error first. Red had a fault.',
-        'Tipos de linha de log surgidos após a primeira falha e nunca antes, com o primeiro erro no topo. Vermelho sofreu falha.',
+        'Kinds of log line that are new since the first fault, from the first error on. Red marks a fault.',
+        'Tipos de linha de log novos desde a primeira falha, a partir do primeiro erro. Vermelho indica falha.',
       )}
     </p>
     ${links.length === 0 ? null : html`<div class="wide">${pictureOf(diagnosis)}</div>`}

@@ -82,7 +82,7 @@ export function delayPlan(
 ): RulePlan {
   const { kind, nodes, ms, jitterMs } = spec;
   const slowEnds = (...ends: readonly string[]): number => ends.filter((name) => nodes.includes(name)).length;
-  const means = `proxies delay all into and out of ${nodes.join(', ')} (${portsInWords(spec)}) by ${ms} ± ${jitterMs} ms`;
+  const means = `proxies delay the links of ${nodes.join(', ')} (${portsInWords(spec)}) by ${ms} ± ${jitterMs} ms`;
   const conditionOf: ConditionOf = ({ from, to, role }) => {
     const ends = coversPort(spec, role) ? slowEnds(from, to) : 0;
     return ends === 0 ? null : { latencyMs: ms * ends, jitterMs: jitterMs * ends };
