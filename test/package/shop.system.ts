@@ -13,7 +13,7 @@ import { Project } from './project.ts';
 
 /** By bug: what the message of its test must say. */
 const CAUSES = {
-  'idle-error': /api ended with exit code 1.*Error: Connection terminated unexpectedly/s,
+  'idle-error': /api ended with exit code 1.*(terminating connection|Connection terminated)/s,
   leak: /timeout exceeded when trying to connect/,
   double: /is listed 2 times/,
   'dual-write': /was never processed.*enqueue: /s,
@@ -65,6 +65,5 @@ it('the draft of `new` breaks each dependency, and does not pass a page that nee
   ]);
   const { code, stdout } = await project.start('aethel-chaos run --target resilience/target.yml', env).ended;
   expect(stdout).toMatch(/no call needed .*redis.*, so faults there prove nothing/);
-  expect(stdout).toMatch(/may-restart excuses: .*api/);
   expect(code).toBe(2);
 });

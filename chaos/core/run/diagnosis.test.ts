@@ -1,4 +1,6 @@
 import { FAULT, LAB } from '../history/events.ts';
+import { CheckerSet } from '../checker.ts';
+import { staysUp } from '../stays-up.ts';
 import { Diagnosing, diagnosisLines, lastWordsIn } from './diagnosis.ts';
 
 const CRASH = [
@@ -34,6 +36,14 @@ it('names the first error since the fault, the new kinds of line, and the reason
   expect(diagnosis.links).toEqual([
     { from: 'api', to: 'db', isBroken: true },
     { from: 'worker', to: 'db', isBroken: false },
+  ]);
+});
+
+it('counts and shows a death that the target excuses', () => {
+  const checkers = new CheckerSet([staysUp], ['api']);
+  checkers.add({ ...LAB.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 1 });
+  expect(checkers.verdicts()).toMatchObject([
+    { verdict: 'pass', detail: expect.stringContaining('api 1 ×') },
   ]);
 });
 

@@ -7,7 +7,8 @@ import { FAULT, LAB } from '../history/events.ts';
 import type { Op } from '../history/op.ts';
 import type { Diagnosis } from './results.ts';
 
-const LINES_SHOWN = 4;
+const LINES_SHOWN = 3;
+const LAST_WORDS = 4;
 const KINDS_MAX = 2_000;
 const LINE_CHARS_MAX = 300;
 const ERROR = /error|exception|fatal|panic|fail|refused|time[d ]*out|\b(emerg|crit)\b/i;
@@ -84,7 +85,7 @@ export class Diagnosing {
 
 /** The last lines of a log that are no part of a stack trace or of a dumped object. */
 export function lastWordsIn(log: string): string {
-  const lines = linesOf(log.slice(-200_000)).slice(-LINES_SHOWN);
+  const lines = linesOf(log.slice(-200_000)).slice(-LAST_WORDS);
   return lines.map(({ text }) => text.slice(0, LINE_CHARS_MAX)).join('\n');
 }
 
@@ -102,7 +103,11 @@ function linesOf(log: string): readonly { readonly text: string; readonly epochM
 
 function count(kinds: Map<string, Said>, text: string, at: number): void {
   const kind = kindOf(text);
-  const first = kinds.get(kind) ?? { text: text.slice(0, LINE_CHARS_MAX), at, times: 0 };
+  const first = kinds.get(kind) ?? {
+    text: text.replaceAll(/\s+/g, ' ').slice(0, LINE_CHARS_MAX),
+    at,
+    times: 0,
+  };
   if (first.times > 0 || kinds.size < KINDS_MAX) kinds.set(kind, { ...first, times: first.times + 1 });
 }
 
