@@ -6,7 +6,7 @@ const LAB_LEVELS = [
   'core/',
   'backends/|faults/|workloads/|report/',
   'compose/',
-  'api/|session/|explore/|pack/',
+  'api/|session/|explore/|sweep/|pack/',
   'cli/|plugin\\.ts$',
 ];
 const inLab = (levels) => `^chaos/(${levels.join('|')})`;

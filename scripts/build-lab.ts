@@ -10,7 +10,7 @@ import type { BuildOptions } from 'esbuild';
 import project from '../package.json' with { type: 'json' };
 import { compile, copyPages, npmPack, ROOT, type Job } from './packing.ts';
 
-const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,lab-*}.md'];
+const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
 /** Files that the lab reads at run time, by their name in the package. */
 const FILES = {
   'probe.pl': 'chaos/backends/docker/probe.pl',

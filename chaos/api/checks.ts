@@ -3,14 +3,10 @@
  * path of the report. A run that proves nothing gives an InconclusiveError instead.
  */
 import { AssertionError } from 'node:assert';
+import { InconclusiveError } from './inconclusive.ts';
 import type { Lab, LabNode } from './lab.ts';
 import { describe } from './protocol.ts';
 import type { Fields } from './types.ts';
-
-/** Neither a pass nor a failure, so `.not` does not turn it into a pass. */
-class InconclusiveError extends Error {
-  override readonly name = 'InconclusiveError';
-}
 
 /** Finishes the lab. All claims hold, all faults are proven, and no node has ended by itself. */
 export async function assertPasses(lab: Lab): Promise<void> {

@@ -18,6 +18,8 @@ export type {
   Probe,
   Service,
   Step,
+  SweepChoices,
+  Swept,
   TargetFields,
 } from './types.ts';
 export type { Adapter, Asked, Call } from '../workloads/adapter/adapter-types.ts';

@@ -7,11 +7,23 @@
  *     await crash.heal();
  *     await expect(lab).toPass();
  */
+import { AssertionError } from 'node:assert';
 import { merged } from './fields.ts';
+import { InconclusiveError } from './inconclusive.ts';
 import { LabProcess, LabRun } from './lab-process.ts';
 import { Link } from './link.ts';
 import type { Request } from './protocol.ts';
-import type { Claims, Duration, Fields, Outcome, Plugin, Step, TargetFields } from './types.ts';
+import type {
+  Claims,
+  Duration,
+  Fields,
+  Outcome,
+  Plugin,
+  Step,
+  SweepChoices,
+  Swept,
+  TargetFields,
+} from './types.ts';
 import { outlineOf } from '../workloads/custom/host.ts';
 import type { Check, CustomFault, Extensions, NodeHandle, Workload } from '../workloads/custom/types.ts';
 
@@ -40,6 +52,9 @@ export interface Fault extends AsyncDisposable {
    */
   heal(): Promise<void>;
 }
+
+/** `signal` closes the lab. `progress` gets a line for each slow step. */
+type Starting = { readonly signal?: AbortSignal; readonly progress?: (line: string) => void };
 
 /** A started container of testcontainers, or the id of any container that runs. */
 type Container = { getId(): string } | string;
@@ -71,11 +86,17 @@ export class Lab implements AsyncDisposable {
   /** decides which nodes a role means, and what clients do */
   readonly seed: number;
   readonly #run: LabRun;
+  readonly #builder: LabBuilder;
   #outcome: Promise<Outcome> | undefined;
 
   /** Not public: `start` of a builder makes a lab. */
-  constructor(run: LabRun, { nodes, seed }: { readonly nodes: readonly string[]; readonly seed: number }) {
+  constructor(
+    run: LabRun,
+    builder: LabBuilder,
+    { nodes, seed }: { readonly nodes: readonly string[]; readonly seed: number },
+  ) {
     this.#run = run;
+    this.#builder = builder;
     this.seed = seed;
     this.nodes = nodes.map((name): LabNode => ({
       ...run.handleOf(name),
@@ -163,6 +184,12 @@ export class Lab implements AsyncDisposable {
    */
   finish(): Promise<Outcome> {
     return (this.#outcome ??= this.#run.call('finish'));
+  }
+
+  /** Closes this lab, because a sweep needs projects of its own, and calls `sweep` of its builder. */
+  async sweep(options: SweepChoices & Starting = {}): Promise<Swept> {
+    await this.close();
+    return this.#builder.sweep(options);
   }
 
   /** Removes everything that the lab has made. Before `finish`, nothing is judged. Idempotent. */
@@ -263,13 +290,30 @@ export class LabBuilder {
     return this.#with({ resultsIn: directory });
   }
 
+  /** Resolves when the system serves and the clients work. */
+  start(options: Starting = {}): Promise<Lab> {
+    return this.#open(options, async (run, request) => new Lab(run, this, await run.call('start', request)));
+  }
+
   /**
-   * Resolves when the system serves and the clients work.
-   * @param options `signal` closes the lab. `progress` gets a line for each slow step
+   * Records the messages, system calls and services of a clean run, and breaks each once. That takes minutes.
+   * @throws AssertionError with the findings and their steps; InconclusiveError for any other verdict but a pass
    */
-  async start(
-    options: { readonly signal?: AbortSignal; readonly progress?: (line: string) => void } = {},
-  ): Promise<Lab> {
+  async sweep({ signal, progress, ...choices }: SweepChoices & Starting = {}): Promise<Swept> {
+    const swept = await this.#open(
+      { ...(signal && { signal }), ...(progress && { progress }) },
+      async (run, request) => {
+        const result = await run.call('sweep', request, choices);
+        await run.close();
+        return result;
+      },
+    );
+    const message = [`verdict: ${swept.verdict}`, ...swept.lines].join('\n');
+    if (swept.verdict === 'pass') return swept;
+    throw swept.verdict === 'fail' ? new AssertionError({ message }) : new InconclusiveError(message);
+  }
+
+  async #open<T>(options: Starting, begin: (run: LabRun, request: Request) => Promise<T>): Promise<T> {
     const { signal, progress = () => undefined } = options;
     signal?.throwIfAborted();
     const outline = outlineOf(this.#extensions);
@@ -277,7 +321,7 @@ export class LabBuilder {
     const close = (): Promise<void> => run.close().catch(() => undefined);
     signal?.addEventListener('abort', () => void close(), { once: true });
     try {
-      return new Lab(run, await run.call('start', { ...this.#request, outline }));
+      return await begin(run, { ...this.#request, outline });
     } catch (error) {
       await close();
       signal?.throwIfAborted();

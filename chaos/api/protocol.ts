@@ -1,6 +1,6 @@
 /** What a test and its lab's process (../session) say to each other, as JSON over Node's IPC channel. */
 import type { Invocation, Outline, Returned } from '../workloads/custom/host.ts';
-import type { Claims, Fields, Outcome, Plugin, Step, TargetFields } from './types.ts';
+import type { Claims, Fields, Outcome, Plugin, Step, SweepChoices, Swept, TargetFields } from './types.ts';
 
 /** Paths are relative to the working directory, which both processes share. */
 export interface Request {
@@ -25,6 +25,8 @@ export interface Request {
 
 export interface Commands {
   start(request: Request): Promise<{ readonly nodes: readonly string[]; readonly seed: number }>;
+  /** In place of `start`. */
+  sweep(request: Request, choices: SweepChoices): Promise<Swept>;
   inject(step: Step): Promise<{ readonly id: number; readonly nodes: readonly string[] }>;
   heal(id: number): Promise<void>;
   play(steps: readonly Step[]): Promise<void>;

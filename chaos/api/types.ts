@@ -89,6 +89,8 @@ export interface TargetFields {
   readonly 'adapter-module'?: string;
   /** exports `workloads`, `checks` and `faults`, which run in the lab's process */
   readonly module?: string;
+  /** a workload: one client runs this line of the shell again and again, beside the first compose file */
+  readonly command?: string;
   readonly leader?: Probe;
   readonly setup?: readonly Probe[];
   /** as compose's `--profile` */
@@ -101,6 +103,36 @@ export interface TargetFields {
   readonly variables?: Readonly<Record<string, string | number | boolean>>;
   /** default with an adapter: no-lost-writes and convergence */
   readonly claims?: Claims;
+}
+
+export interface SweepChoices {
+  /** no trial begins after this time; default: all are played */
+  readonly duration?: Duration | undefined;
+  /** default: all three */
+  readonly only?: readonly ('message' | 'syscall' | 'service')[] | undefined;
+  /** how often a finding is played again; default 5 */
+  readonly repeats?: number | undefined;
+  /** stop at the first finding */
+  readonly failFast?: boolean | undefined;
+  /** only the `index`th of `count` parts, from 1 */
+  readonly shard?: { readonly index: number; readonly count: number } | undefined;
+  /** the directory of an earlier sweep, whose trials are not played again */
+  readonly resume?: string | undefined;
+}
+
+export interface Swept {
+  /** `pass`: no finding, every trial was played, and at least half of them reached their point */
+  readonly verdict: Outcome['verdict'];
+  readonly findings: readonly {
+    readonly checker: string;
+    /** in words */
+    readonly fault: string;
+    readonly repeated: { readonly failed: number; readonly of: number };
+    readonly foundAtMs: number;
+  }[];
+  /** the map, the findings and the count, as the command prints them */
+  readonly lines: readonly string[];
+  readonly directory: string;
 }
 
 /** How a run ended. */

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
 import { UsageError } from '../core/util/usage-error.ts';
 import { whole } from '../core/util/whole-number.ts';
-import type { Command, Choices } from './command-options.ts';
+import type { Command, Choices, SweepCommand } from './command-options.ts';
 import { KINDS } from '../explore/draw.ts';
 import type { KindName } from '../explore/draw.ts';
 import type { GateChoices } from '../core/run/gate.ts';
@@ -26,7 +26,7 @@ const OPTIONS = {
   rounds: whole('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
   duration: new Option(
     '--duration <time>',
-    'how long a random scenario injects faults (default: 60s), or explore searches (5m)',
+    'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep goes on',
   ).argParser(durationOf),
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),
@@ -38,9 +38,9 @@ const OPTIONS = {
   quick: new Option('--quick', 'only the few scenarios that every change must pass').hideHelp(IS_PACKAGED),
   shard: new Option(
     '--shard <index/count>',
-    'only this part of the gate, such as 2/3, for one of several CI jobs',
+    'only this part of the gate or the sweep, such as 2/3, for one of several CI jobs',
   ).argParser(shardOf),
-  failFast: new Option('--fail-fast', 'stop at the first scenario that keeps the gate from passing'),
+  failFast: new Option('--fail-fast', 'stop at the first scenario or finding that prevents a pass'),
   allowSkip: new Option(
     '--allow-skip <scenarios...>',
     'when CI is set, the gate passes only if all unsupported scenarios are named here',
@@ -50,10 +50,24 @@ const OPTIONS = {
   faults: new Option('--faults <kinds...>', 'only these kinds (default: all)').choices(Object.keys(KINDS)),
   var: new Option(
     '--var <name=value...>',
-    'values for the variables of the target (explore) or of the scenario (run)',
+    'values for the variables of the target (explore, sweep) or of the scenario (run)',
   ),
+  module: new Option(
+    '--module <file>',
+    "the workload: a module that exports `workloads`, as a target's does",
+  ),
+  command: new Option(
+    '--command <line>',
+    'the workload: a command such as "npm test", run again and again',
+  ).conflicts('module'),
+  only: new Option('--only <points...>', 'only these points (default: all)').choices([
+    'message',
+    'syscall',
+    'service',
+  ]),
+  resume: new Option('--resume <directory>', 'go on with that sweep, such as chaos-results/latest'),
   key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(KEY_FILE),
-  out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; new, explore: resilience)'),
+  out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; others: resilience)'),
   profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(appended),
   envFile: new Option('--env-file <file>', 'as for docker compose; may be repeated').argParser(appended),
   start: new Option('--no-start', 'guess from the files alone'),
@@ -81,6 +95,7 @@ type Given = Readonly<
     runs: number;
     repeats: number;
     faults?: KindName[];
+    only?: SweepCommand['only'];
     var?: string[];
     cluster?: LabBackend;
     allowSkip?: string[];
@@ -90,7 +105,7 @@ type Given = Readonly<
     start?: boolean;
     startLimit?: number;
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
-    Partial<Record<'target' | 'out' | 'trust', string>> &
+    Partial<Record<'target' | 'out' | 'trust' | 'module' | 'command' | 'resume', string>> &
     Partial<Record<'json' | 'strictTiming' | 'quick' | 'failFast' | 'wholeGate' | 'force', true>>
 >;
 
@@ -166,6 +181,44 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       repeats: given.repeats,
       out: given.out ?? 'resilience',
     }),
+  },
+  'sweep [compose-files...]': {
+    says: 'record every message, flush and service of a clean run, break each once, and write a test for each finding',
+    options: [
+      'target',
+      'module',
+      'command',
+      'only',
+      'duration',
+      'shard',
+      'resume',
+      'failFast',
+      'repeats',
+      'var',
+      'out',
+      'nodes',
+      'seed',
+      'results',
+      'json',
+    ],
+    read: ({ module, command, only, duration, shard, resume, failFast, ...given }, compose, seed) => {
+      const workload = module === undefined ? (command === undefined ? undefined : { command }) : { module };
+      if (given.target === undefined && workload === undefined)
+        refuse('sweep needs --target, --module or --command');
+      if (given.target !== undefined && (workload !== undefined || compose.length > 0))
+        refuse('a target names its own compose files, and its `module` or `command`');
+      const variables = Object.fromEntries((given.var ?? []).map(variableOf));
+      const choices = {
+        only,
+        duration,
+        shard,
+        resume,
+        failFast,
+        repeats: given.repeats,
+        out: given.out ?? 'resilience',
+      };
+      return { command: 'sweep', ...runOf(given, seed), ...choices, compose, workload, variables };
+    },
   },
   'replay <run>': {
     says: 'repeat a run: same scenario, backend, nodes and seed',

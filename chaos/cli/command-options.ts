@@ -1,5 +1,6 @@
 /** What the commands of the lab are given, once cli.ts has checked the command line. */
 import type { ExploreOptions } from '../explore/command.ts';
+import type { SweepChoices } from '../api/types.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import type { GateChoices, SeedChoice } from '../core/run/gate.ts';
 import type { PackOptions, VerifyOptions } from '../pack/commands.ts';
@@ -9,6 +10,7 @@ export type Command =
   | RunCommand
   | GateCommand
   | ExploreCommand
+  | SweepCommand
   | ReplayCommand
   | ShrinkCommand
   | { readonly command: 'export'; readonly run: string; readonly workload: string; readonly results: string }
@@ -54,6 +56,15 @@ export interface ExploreCommand extends ExploreOptions {
   readonly results: string;
   /** With neither these nor a target, the package explores the compose project of this directory. */
   readonly compose: readonly string[];
+}
+
+export interface SweepCommand extends SweepChoices, Pick<Choices, 'target' | 'nodes' | 'seed' | 'results'> {
+  readonly command: 'sweep';
+  /** Without a target: for one that it drafts. None: the project of this directory. */
+  readonly compose: readonly string[];
+  readonly workload: ScaffoldChoices['workload'];
+  readonly variables: Readonly<Record<string, string>>;
+  readonly out: string;
 }
 
 export interface ReplayCommand {

@@ -1,5 +1,5 @@
 /** Performs each command and returns its exit code. */
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
 import type {
@@ -10,6 +10,7 @@ import type {
   ReplayCommand,
   RunCommand,
   ShrinkCommand,
+  SweepCommand,
 } from './command-options.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { explore } from '../explore/command.ts';
@@ -33,8 +34,11 @@ import { IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import * as targets from '../compose/commands.ts';
 import { readCheckedTarget } from '../compose/checked.ts';
-import { readTarget } from '../compose/open.ts';
+import { readTarget, targetOf as composeTarget } from '../compose/open.ts';
+import { readDescription } from '../compose/target.ts';
 import { scaffold } from '../compose/scaffold.ts';
+import { STABLE_MS, sweep } from '../sweep/command.ts';
+import { isTargetModule } from '../core/target-module.ts';
 import { readText } from '../core/util/files.ts';
 
 /** @param builtIn the target when the command names none. @returns the exit code */
@@ -52,6 +56,8 @@ export async function perform(command: Command, builtIn: Target, signal: AbortSi
       return targets.performNew(command.compose, command.out, { ...command, ...optionsOf('', signal) });
     case 'explore':
       return performExplore(command, builtIn, signal);
+    case 'sweep':
+      return performSweep(command, signal);
     case 'replay':
       return performReplay(command, builtIn, signal);
     case 'shrink':
@@ -174,16 +180,38 @@ async function performExplore(
   signal: AbortSignal,
 ): Promise<number> {
   const options = { ...command, ...optionsOf(command.results, signal) };
-  if (command.target === undefined && (command.compose.length > 0 || IS_PACKAGED)) {
-    options.target = path.join(command.out, 'target.yml');
-    if (existsSync(options.target))
-      throw new UsageError(`${options.target} exists; explore it with --target, or choose another --out`);
-    const { progress } = options;
-    progress(`wrote ${(await scaffold(command.compose, command.out, { signal, progress })).join(' and ')}`);
-  }
+  if (command.target === undefined && (command.compose.length > 0 || IS_PACKAGED))
+    options.target = await drafted(options);
   const { exitCode, explored } = await explore(await targetOf(options, builtIn, readCheckedTarget), options);
   addToJson(explored);
   return exitCode;
+}
+
+async function performSweep(command: SweepCommand, signal: AbortSignal): Promise<number> {
+  const options = { ...command, ...optionsOf(command.results, signal) };
+  const { variables, resume } = command;
+  const file = command.target ?? (await drafted(options));
+  if (isTargetModule(file)) throw new UsageError('sweep needs a target file, not a module');
+  const { lines, ...swept } = await sweep(composeTarget(await readDescription(file), STABLE_MS), {
+    ...options,
+    resume: resume !== undefined && existsSync(resume) ? realpathSync(resume) : resume,
+    frame: Object.keys(variables).length === 0 ? {} : { variables },
+  });
+  print(['', ...lines, `verdict: ${swept.verdict.toUpperCase()}`].join('\n'));
+  addToJson(swept);
+  return EXIT_CODES[swept.verdict];
+}
+
+/** Writes a target for the compose files. @returns its file */
+async function drafted(
+  options: (ExploreCommand | SweepCommand) & Pick<RunOptions, 'signal' | 'progress'>,
+): Promise<string> {
+  const { command, compose, out, progress } = options;
+  const file = path.join(out, 'target.yml');
+  if (existsSync(file))
+    throw new UsageError(`${file} exists; ${command} it with --target, or choose another --out`);
+  progress(`wrote ${(await scaffold(compose, out, options)).join(' and ')}`);
+  return file;
 }
 
 async function performReplay(command: ReplayCommand, builtIn: Target, signal: AbortSignal): Promise<number> {

@@ -115,7 +115,18 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
         const proxy = new TcpProxy(() => node.endpoint(role));
         const isOfReplica = this.servers.length > 1 && this.servers.includes(node);
         this.stableEndpoints.push({ node: node.name, role, proxy, isOfReplica });
-        await proxy.listen();
+        // A command expects the ports that the compose file publishes.
+        const usual = this.#project?.services[node.serviceName]?.ports?.find(
+          (one) => one.target === node.ports[role],
+        );
+        const isFirst = this.nodes.find(({ serviceName }) => serviceName === node.serviceName) === node;
+        const port = (this.target.command !== undefined && isFirst && Number(usual?.published)) || 0;
+        await proxy.listen(port).catch((cause: unknown) => {
+          throw new BadFileError(
+            `the command needs the port ${port}, which is in use; stop your project first`,
+            { cause },
+          );
+        });
       }
     this.#isOpen = true;
   }

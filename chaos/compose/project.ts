@@ -44,7 +44,15 @@ const ComposeService = z.looseObject({
     .optional(),
   depends_on: z.record(z.string(), z.looseObject({ condition: z.string().optional() })).optional(),
   expose: z.array(z.union([z.string(), z.number()])).optional(),
-  ports: z.array(z.looseObject({ target: z.number(), protocol: z.string().optional() })).optional(),
+  ports: z
+    .array(
+      z.looseObject({
+        target: z.number(),
+        protocol: z.string().optional(),
+        published: z.unknown().optional(),
+      }),
+    )
+    .optional(),
   group_add: z.array(z.union([z.string(), z.number()])).optional(),
   volumes_from: z.array(z.string()).optional(),
   volumes: z

@@ -25,6 +25,8 @@ const RECOVERY_LIMIT_MS = 60_000;
 const STABLE_MS = 5_000;
 /** How long clients continue after the last recovery, as a share of the stable time. */
 const AFTERMATH = 0.4;
+/** Below this stable time, a fault of a link is not followed by health checks, which take half a second. */
+const HASTY_MS = 1_000;
 const LOOK_EVERY_MS = 200;
 
 /** @param stableMs how long the nodes must keep serving after a fault to count as recovered */
@@ -49,6 +51,8 @@ class Recovery implements Clients {
   /** null: there has been no fault yet */
   #recoveredAt: number | null = null;
   #isStopped = false;
+  /** whether a node may have become unready since all were last seen ready */
+  #mayBeUnready = true;
 
   constructor(lab: Lab, claims: Claims, stableMs: number) {
     this.#lab = lab;
@@ -84,7 +88,8 @@ class Recovery implements Clients {
     if (this.#recoveredAt !== null) await this.#awaitRecovery(this.#recoveredAt);
   }
 
-  watch({ id }: Injection): FaultWatch {
+  watch({ id, spec }: Injection): FaultWatch {
+    this.#mayBeUnready ||= spec.kind !== 'link';
     return { healed: (healedAt) => void (this.#lastFault = { id, healedAt }) };
   }
 
@@ -97,6 +102,7 @@ class Recovery implements Clients {
 
   async coolDown(): Promise<void> {
     await this.#lab.time.wait(AFTERMATH * this.#stableMs, this.#lab.signal);
+    this.#mayBeUnready = true;
     await this.beforeRound();
   }
 
@@ -119,7 +125,10 @@ class Recovery implements Clients {
       budgetOf(this.#claims, 'recovery') ?? Math.max(usualMs, this.#cluster.target['start-limit'] ?? 0);
     let backAt = 0;
     const whyNotBack = async (): Promise<string | null> => {
-      const notReady = await this.#whyNotReady();
+      const isKnown =
+        !this.#mayBeUnready && this.#stableMs < HASTY_MS && this.#cluster.nodes.every(({ isUp }) => isUp);
+      const notReady = isKnown ? null : await this.#whyNotReady();
+      this.#mayBeUnready = notReady !== null;
       readyAt = notReady === null ? (readyAt ?? this.#lab.history.now()) : null;
       if (readyAt === null) return notReady;
       const back = this.#serving.backSince(readyAt, this.#stableMs);
@@ -131,7 +140,11 @@ class Recovery implements Clients {
     let problem = null as string | null;
     const isOver = async (): Promise<true | null> =>
       (problem = await whyNotBack()) === null || (await this.#hasLostNode()) || null;
-    await poll(isOver, { everyMs: LOOK_EVERY_MS, budgetMs: limitMs + this.#stableMs, signal });
+    await poll(isOver, {
+      everyMs: Math.min(LOOK_EVERY_MS, this.#stableMs / 4),
+      budgetMs: limitMs + this.#stableMs,
+      signal,
+    });
     if (problem === null) return (this.#recoveredAt = backAt);
     this.#measureRecovery(Infinity);
     const what = `the recovery from fault ${this.#lastFault.id}`;

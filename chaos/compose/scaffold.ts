@@ -5,6 +5,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
 import { NODES_MAX } from '../core/fault-spec.ts';
 import { BadFileError } from '../core/util/files.ts';
+import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { START_LIMIT_MS } from './cluster.ts';
 import { observe } from './observe.ts';
@@ -23,6 +24,8 @@ export interface ScaffoldChoices {
   readonly profiles?: readonly string[] | undefined;
   readonly envFiles?: readonly string[] | undefined;
   readonly startLimitMs?: number | undefined;
+  /** For a sweep. It replaces the steady probe, and no service may restart. */
+  readonly workload?: { readonly module: string } | { readonly command: string } | undefined;
 }
 
 type ScaffoldOptions = ScaffoldChoices & Observing;
@@ -53,7 +56,7 @@ export async function scaffold(
   out: string,
   options: ScaffoldOptions,
 ): Promise<readonly string[]> {
-  const { profiles = [], envFiles = [], startLimitMs, progress } = options;
+  const { profiles = [], envFiles = [], startLimitMs, workload, progress } = options;
   const files = ['target.yml', 'first.yml'].map((name) => path.join(out, name));
   const taken = files.find((file) => existsSync(file));
   if (taken !== undefined) throw new BadFileError(`${taken} exists; choose another --out`);
@@ -72,9 +75,14 @@ export async function scaffold(
     ...(sources.profiles.length > 0 && { profiles: sources.profiles }),
     ...(sources['env-files'].length > 0 && { 'env-files': below(out, sources['env-files']) }),
   };
-  const whole = { name, ...recorded, ...fields, ...limit, gate: [{ experiment: 'first.yml' }] };
+  const own = workload && {
+    services: mapValues(fields.services, (service) => ({ ...service, 'may-restart': undefined })),
+    steady: undefined,
+    ...('module' in workload ? { module: path.relative(out, workload.module) } : workload),
+  };
+  const whole = { name, ...recorded, ...fields, ...own, ...limit, gate: [{ experiment: 'first.yml' }] };
   const head = options.start === false ? GUESSED_HEAD : OBSERVED_HEAD;
-  const texts = [head + STEADY_HEAD + stringify(whole), EXPERIMENT_HEAD + stringify(experiment)];
+  const texts = [(own ? '' : head + STEADY_HEAD) + stringify(whole), EXPERIMENT_HEAD + stringify(experiment)];
   mkdirSync(out, { recursive: true });
   for (const [i, file] of files.entries()) writeFileSync(file, texts[i] ?? '', { flag: 'wx' });
   return files;
@@ -169,7 +177,10 @@ export function draftOf(
     (one) =>
       stemOf(one) !== stemOf(front.service) && listed.some((other) => dialledBy(other).includes(one.name)),
   );
-  const links = dependencies.map(({ name }) => ({ link: name, 'black-hole': true, for: '3s' }));
+  const hasIPv6 = Object.values(project.networks).some((network) => network['enable_ipv6'] === true);
+  const links = dependencies.map((one) =>
+    hasIPv6 ? { isolate: nodeOf(one), for: '3s' } : { link: one.name, 'black-hole': true, for: '3s' },
+  );
   const cut = links.length > 0 ? undefined : listed.find((one) => busy?.includes(one.name) ?? hasPeers);
   if (cut === undefined && hasPeers && links.length === 0)
     tell('no cut: the services exchanged no packets while a client was asking');

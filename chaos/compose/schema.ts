@@ -16,6 +16,9 @@ import { neededWorkload } from './needed.ts';
 import { dependenciesOf, nodeNamesOf, scaled, servesClients } from './target.ts';
 import type { Description } from './target.ts';
 
+/** How long a command may take to succeed. A guess. */
+const COMMAND_LIMIT_MS = 120_000;
+
 /** The part that all target files share. */
 export const ANY_TARGET: TargetSchema = {
   layout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
@@ -52,7 +55,14 @@ export function schemaOf(description: Description, stableMs?: number): TargetSch
       return reason ?? null;
     },
   };
-  return { ...schema, ...extend(schema, description.extensions) };
+  return {
+    ...schema,
+    ...extend(
+      schema,
+      description.extensions,
+      description.command === undefined ? undefined : COMMAND_LIMIT_MS,
+    ),
+  };
 }
 
 /** @returns null if the target's adapter can test this claim */

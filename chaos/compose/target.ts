@@ -16,6 +16,7 @@ import { BadFileError, Duration, Name, parseText, readText } from '../core/util/
 import { importExtensions } from '../workloads/custom/module.ts';
 import type { Hosted } from '../workloads/custom/module.ts';
 import type { Lacks } from './abilities.ts';
+import { commandWorkload } from './command-workload.ts';
 import { Probe, templatesOf } from './probe.ts';
 import type { Project } from './project.ts';
 import { fill, problemsOf } from './template.ts';
@@ -80,6 +81,7 @@ const Fields = z.strictObject({
   adapter: Operations.optional(),
   'adapter-module': File.optional(),
   module: File.optional().describe('exports your own workloads, checks and faults'),
+  command: z.string().min(1).max(2_000).optional().describe('a workload: one client runs it again and again'),
   claims: Claims,
   gate: z.array(Entry).max(100).default([]),
 });
@@ -129,6 +131,9 @@ export async function readDescription(
   const probed = adapter === undefined ? null : adapterOf(adapter);
   const extensions = [
     ...(extending === undefined ? [] : [await importExtensions(path.resolve(beside(extending)))]),
+    ...(fields.command === undefined
+      ? []
+      : [commandWorkload(fields.command, path.dirname(beside(fields.compose[0] ?? '')))]),
     ...own,
   ];
   const hasWorkload = extensions.some(({ outline }) => Object.keys(outline.workloads).length > 0);

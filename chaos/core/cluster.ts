@@ -51,6 +51,7 @@ type NodeCapability =
   | 'changeState'
   | 'onState'
   | 'hog'
+  | 'syscalls'
   | 'startElsewhere';
 
 /** Times are ms since the epoch. */
@@ -94,6 +95,7 @@ export interface ClusterNode {
   startElsewhere?(): Promise<{ readonly from: string; readonly to: string }>;
   /** Starts this many busy processes where the node runs. */
   hog?(count: number): Promise<Hogs>;
+  readonly syscalls?: Syscalls;
   readonly clock?: NodeClock;
   /** the disk that holds its state; replicas may share one. null: this node has none */
   readonly disk?: NodeDisk | null;
@@ -110,13 +112,15 @@ export interface Network {
   cut?(spec: CutSpec): Fault;
   loss?(spec: LossSpec): Fault;
   delay?(spec: DelaySpec): Fault;
-  /** Imposes a condition on each link. It is proven once one of them has had an effect. */
-  link?(about: { readonly kind: string; readonly means: string }, conditionOf: ConditionOf): Fault;
+  /** Imposes a condition on each link. It is proven once they have had an effect. */
+  link?(about: LinkFault, conditionOf: ConditionOf): Fault;
   dns?(spec: NodesSpec): Fault;
   /** @returns why it offers the capability, but not for this spec; null: it does */
   whyNot?(spec: FaultSpec): string | null;
 }
 
+/** `hitsMin`: how many effects prove it; default 1 */
+export type LinkFault = { readonly kind: string; readonly means: string; readonly hitsMin?: number };
 export type CutSpec = FaultSpec & { readonly grudges: Grudges; readonly how: 'drop' | 'reset' };
 export type LossSpec = NodesSpec & { readonly percent: number };
 export type DelaySpec = NodesSpec & { readonly ms: number; readonly jitterMs: number };
@@ -137,6 +141,36 @@ export type Answer = 'answered' | 'silent' | 'refused';
 
 /** A healthy node may take this long to answer if the machine is busy. */
 export const ANSWER_LIMIT_MS = 5_000;
+
+/** The system calls with which a node changes its files. */
+export const FILE_CALLS = [
+  'write',
+  'writev',
+  'pwrite64',
+  'pwritev',
+  'fsync',
+  'fdatasync',
+  'rename',
+  'renameat',
+  'renameat2',
+] as const;
+
+export interface FileCall {
+  readonly call: (typeof FILE_CALLS)[number];
+  /** its path in the node; `*` stands for any part of a name */
+  readonly file: string;
+}
+
+/** Both throw FaultError where ptrace is not allowed. */
+export interface Syscalls {
+  /** The node's calls during this time, each once. */
+  record(ms: number): Promise<readonly FileCall[]>;
+  /**
+   * Waits some seconds for the call. `kill` holds it and kills the node. An error fails it, and the node may then end
+   * without a crash being counted. @returns whether the call came
+   */
+  hit(call: FileCall, how: 'kill' | 'EIO' | 'ENOSPC'): Promise<boolean>;
+}
 
 export interface Hogs {
   /** how many are still running */

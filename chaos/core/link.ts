@@ -33,6 +33,8 @@ export interface Toxic {
   readonly slowCloseMs?: number | undefined;
   /** every connection is broken with a reset, and so is every new one */
   readonly reset?: boolean | undefined;
+  /** the connections that are open at its start are closed, so that their handshakes recur */
+  readonly fresh?: boolean | undefined;
   /** imitates a firewall that drops packets; see backends/proxy/proxy.ts */
   readonly silence?: Silence;
 }
@@ -49,6 +51,7 @@ export interface Condition extends Toxic {
 export interface Request {
   /** its first 8 KiB, as UTF-8 */
   readonly text: string;
+  readonly bytes: number;
   /** how many came before it on its connection */
   readonly index: number;
 }

@@ -1,12 +1,10 @@
 /** `explore`: searches a target for a schedule that breaks a claim, and writes it as a scenario and as a jest test. */
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { UsageError } from '../core/util/usage-error.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { readHistory } from '../core/history/read.ts';
-import { BadFileError, readText } from '../core/util/files.ts';
+import { BadFileError } from '../core/util/files.ts';
 import { PROGRAM } from '../core/util/program.ts';
-import { Secrets } from '../core/util/secrets.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import type { Verdict } from '../core/verdict.ts';
 import { prefixed, table } from '../report/text.ts';
@@ -17,12 +15,13 @@ import type { RunOptions } from '../core/run/run.ts';
 import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
-import { choicesOf, inWords, KINDS, MOMENTS, sparedBy } from './draw.ts';
+import { choicesOf, inWords, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.ts';
 import type { Drawn, KindName } from './draw.ts';
-import { OF_LIVENESS, Search } from './search.ts';
+import { byWeight, OF_LIVENESS } from './examiner.ts';
+import { Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
-import { scenarioText, testText } from './written.ts';
-import type { Frame } from './written.ts';
+import { scenarioText, writeFailure } from './written.ts';
+import type { Frame, Subject } from './written.ts';
 import { LAB, FAULT } from '../core/history/events.ts';
 
 export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | 'seed'> {
@@ -61,7 +60,7 @@ export async function explore(
   const { nodes, seed, signal, progress } = options;
   const { frame, checkers } = frameOf(target, options);
   const parse = (steps: readonly Drawn[], own: number): Scenario =>
-    target.parse(scenarioText('explored', steps, own, frame), { file: 'explore', nodes });
+    target.parse(scenarioText('explored', scriptOf(steps, own), frame), { file: 'explore', nodes });
   const choices = choicesOf(target.layout(nodes), options.kinds ?? (Object.keys(KINDS) as KindName[])).filter(
     (choice) => fits(() => parse([{ ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 }], 0)),
   );
@@ -179,7 +178,7 @@ async function attempt(
   const failed = results.verdict === 'fail' ? failedIn(results) : [];
   return {
     ...results,
-    failed: failed.toSorted((a, b) => OF_LIVENESS.indexOf(a) - OF_LIVENESS.indexOf(b)),
+    failed: byWeight(failed),
     // A run that ended early has not checked the claims.
     proven: results.aborts.length > 0 ? [] : steps.filter((_, id) => proven.has(id)),
     unsupported: steps.filter((_, id) => unsupported.has(id)),
@@ -204,24 +203,13 @@ function subjectOf(target: Target, { target: file, nodes, backend }: Options) {
 }
 
 function write(
-  failure: Failure,
-  given: Frame,
-  { name, builder }: ReturnType<typeof subjectOf>,
+  { attempt: last, ...failure }: Failure,
+  frame: Frame,
+  subject: Subject,
   out: string,
 ): Explored['failure'] {
-  const { attempt: last, ...rest } = failure;
-  // These files are meant to be committed. A redacted variable gets its value from the target.
-  const secrets = new Secrets();
-  secrets.learn(given);
-  const frame = secrets.redactAll(given, true);
-  const stem = `${name.slice(0, 12)}-${failure.checker.slice(0, 18)}-${failure.seed.toString(16)}`;
-  const isModule = existsSync('package.json') && /"type":\s*"module"/.test(readText('package.json'));
-  const ending = existsSync('tsconfig.json') ? 'ts' : isModule ? 'cjs' : 'js';
-  const [scenario, test] = [path.join(out, `${stem}.yml`), path.join(out, `${stem}.test.${ending}`)];
-  mkdirSync(out, { recursive: true });
-  writeFileSync(scenario, scenarioText(stem, failure.steps, failure.seed, frame));
-  if (builder !== null) writeFileSync(test, testText(failure, frame, builder, ending === 'ts'));
-  return { ...rest, report: path.join(last.directory, FILES.report), scenario, test: builder && test };
+  const files = writeFailure({ ...failure, ...scriptOf(failure.steps, failure.seed) }, frame, subject, out);
+  return { ...failure, report: path.join(last.directory, FILES.report), ...files };
 }
 
 function coverageOf({ covered, runs }: Explored, kinds: readonly KindName[]): readonly string[] {

@@ -6,6 +6,7 @@
  */
 import { oneOf } from '../core/util/seeded.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
+import type { FileStep, Script } from './written.ts';
 
 /**
  *     calm       after a recovery, with no other fault
@@ -141,8 +142,12 @@ export function sparedBy(steps: readonly Choice[], { nodes, servers, services }:
   return [...services].flatMap(([name, own]) => (own.some((node) => hit.includes(node)) ? [] : name));
 }
 
+export function scriptOf(steps: readonly Drawn[], seed: number): Script {
+  return { steps: fileStepsOf(steps), words: inWords(steps), seed };
+}
+
 /** The steps as a scenario file has them. A round begins after the calm time, whichever of its steps is left. */
-export function fileStepsOf(steps: readonly Drawn[]): readonly Readonly<Record<string, unknown>>[] {
+function fileStepsOf(steps: readonly Drawn[]): readonly FileStep[] {
   return steps.map((step) => {
     const first = steps.find(({ round }) => round === step.round) ?? step;
     const { verb, fields }: Kind = KINDS[step.kind];

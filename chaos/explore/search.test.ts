@@ -1,7 +1,7 @@
 import { LATTICE } from '../lattice/target.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import { seeded } from '../core/util/seeded.ts';
-import { choicesOf, drawRun, KINDS, MOMENTS, sparedBy } from './draw.ts';
+import { choicesOf, drawRun, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.ts';
 import type { Drawn, KindName } from './draw.ts';
 import { Search } from './search.ts';
 import type { Attempt } from './search.ts';
@@ -48,7 +48,10 @@ describe('the search', () => {
 
   it('writes scenarios whose steps are the drawn ones, in their order', async () => {
     for (const steps of (await searched(() => ({}), 12)).played) {
-      const scenario = LATTICE.parse(scenarioText('one', steps, 1, {}), { file: 'one.yml', nodes: 5 });
+      const scenario = LATTICE.parse(scenarioText('one', scriptOf(steps, 1), {}), {
+        file: 'one.yml',
+        nodes: 5,
+      });
       const schedule = scheduleOf({
         target: LATTICE,
         scenario,

@@ -3,17 +3,15 @@
  * it can, and counts how often the rest fails again. If that is rare, the search goes on for a better failure.
  * A crash or a missed recovery is examined last, because it would hide the worse failures.
  */
-import { ddmin } from '../core/util/ddmin.ts';
 import { seeded } from '../core/util/seeded.ts';
 import type { Verdict } from '../core/verdict.ts';
 import { drawRun, inWords } from './draw.ts';
 import type { Choice, Drawn } from './draw.ts';
+import { Examiner, OF_LIVENESS, OF_TIME, RELIABLE_SHARE, shareOf } from './examiner.ts';
+import type { Failure as Examined, Judged } from './examiner.ts';
 
 /** What the search needs to know of one run. */
-export interface Attempt {
-  readonly verdict: Verdict;
-  /** the checkers that failed, those of data first */
-  readonly failed: readonly string[];
+export interface Attempt extends Judged {
   readonly reasons: readonly string[];
   /** steps whose faults are proven */
   readonly proven: readonly Drawn[];
@@ -39,23 +37,11 @@ export interface SearchOptions {
   readonly progress: (line: string) => void;
 }
 
-export interface Failure {
-  readonly checker: string;
-  readonly steps: readonly Drawn[];
-  readonly seed: number;
+export interface Failure extends Examined<Drawn, Attempt> {
   readonly foundAtMs: number;
-  /** the last run of these steps that failed */
-  readonly attempt: Attempt;
-  /** in runs after the shrinking */
-  readonly repeated: { readonly failed: number; readonly of: number };
 }
 
-/** A busy machine can make these fail, so they count only if they fail again. */
-const OF_TIME = ['recovery', 'limits', 'availability', 'carried', 'mode-honesty', 'mode-traffic'];
-/** The checkers that are not about data, the most telling first. */
-export const OF_LIVENESS = ['stays-up', ...OF_TIME];
 const DEFERRED_EXAMINED_MAX = 3;
-const RELIABLE_SHARE = 0.8;
 const ERRORS_MAX = 3;
 
 export class Search {
@@ -64,9 +50,11 @@ export class Search {
   readonly #deferred: Failure[] = [];
   #best: Failure | null = null;
   readonly #options: SearchOptions;
+  readonly #examiner: Examiner<Drawn, Attempt>;
 
   constructor(options: SearchOptions) {
     this.#options = options;
+    this.#examiner = new Examiner({ ...options, inWords });
   }
 
   /** The best one so far, also after an interruption. */
@@ -122,59 +110,19 @@ export class Search {
   /** @returns whether it repeats reliably */
   async #examine(found: Failure): Promise<boolean> {
     this.#best ??= found;
-    const isOnce = OF_TIME.includes(found.checker) && (await this.#failing(found, 'once more')) === null;
+    const examiner = this.#examiner;
+    // Most failures need one fault, and such runs are the shortest.
+    const singles = found.steps.filter(({ moment }) => moment === 'calm');
+    const isOnce = OF_TIME.includes(found.checker) && (await examiner.failing(found, 'once more')) === null;
     const failure = isOnce
       ? { ...found, repeated: { failed: 0, of: 1 } }
-      : await this.#repeat(await this.#shrink(found));
+      : await examiner.repeat(await examiner.shrink(found, singles));
     if (this.#best === found || shareOf(failure) > shareOf(this.#best)) this.#best = failure;
     return shareOf(failure) >= RELIABLE_SHARE;
-  }
-
-  /** Faults keep their lengths: the shortest one that fails would fail only now and then. */
-  async #shrink(found: Failure): Promise<Failure> {
-    let best = found;
-    const played = new Set([inWords([]), inWords(found.steps)]);
-    const accept = async (steps: readonly Drawn[]): Promise<boolean> => {
-      if (played.has(inWords(steps))) return false;
-      played.add(inWords(steps));
-      const attempt = await this.#failing({ ...best, steps }, 'shrinking');
-      if (attempt !== null) best = { ...best, steps, attempt };
-      return attempt !== null;
-    };
-    // Most failures need one fault, and such runs are the shortest.
-    for (const step of found.steps) if (step.moment === 'calm' && (await accept([step]))) return best;
-    const candidates = ddmin(() => best.steps);
-    for (let next = candidates.next(); next.done !== true;) next = candidates.next(await accept(next.value));
-    return best;
-  }
-
-  /** Stops early when the failure can no longer count as reliable. */
-  async #repeat(failure: Failure): Promise<Failure> {
-    const { repeats } = this.#options;
-    let [attempt, failed, of] = [failure.attempt, 0, 0];
-    for (; of < repeats && (repeats - of + failed) / repeats >= RELIABLE_SHARE; of += 1) {
-      const again = await this.#failing(failure, `repeat ${of + 1} of ${repeats}`);
-      if (again !== null) [attempt, failed] = [again, failed + 1];
-    }
-    return { ...failure, attempt, repeated: { failed, of } };
-  }
-
-  /** @returns null unless the same checker fails */
-  async #failing({ steps, seed, checker }: Failure, phase: string): Promise<Attempt | null> {
-    const attempt = await this.#options.attempt(steps, seed);
-    const isSame = attempt.failed.includes(checker);
-    this.#options.progress(
-      `${phase}: ${inWords(steps)}: ${isSame ? `breaks ${checker}` : `no (${attempt.verdict})`}`,
-    );
-    return isSame ? attempt : null;
   }
 }
 
 /** A second fault may name its node by its place, instead of the role of its choice. */
 function isOf({ kind, who }: Choice, step: Drawn): boolean {
   return step.kind === kind && (step.who === who || step.moment !== 'calm');
-}
-
-function shareOf({ repeated: { failed, of } }: Failure): number {
-  return of === 0 ? 0 : failed / of;
 }

@@ -1,9 +1,11 @@
-/** A schedule of the search as a scenario file, and a failure as a jest test. */
+/** Steps as a scenario file, and a failure as a scenario and a jest test. */
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { inspect } from 'node:util';
 import { Document, isMap, visit } from 'yaml';
-import { fileStepsOf, inWords } from './draw.ts';
-import type { Drawn } from './draw.ts';
-import type { Failure } from './search.ts';
+import { readText } from '../core/util/files.ts';
+import { Secrets } from '../core/util/secrets.ts';
+import type { Failure } from './examiner.ts';
 
 /** The fields of a scenario file that are the same in all runs of a search. */
 export interface Frame {
@@ -12,25 +14,67 @@ export interface Frame {
   readonly except?: Readonly<Record<string, string>>;
 }
 
-export function scenarioText(name: string, steps: readonly Drawn[], seed: number, frame: Frame): string {
-  const hypothesis = `The claims hold under: ${inWords(steps)}.`;
-  const document = new Document({ name, hypothesis, seed, ...frame, steps: fileStepsOf(steps) });
+export type FileStep = Readonly<Record<string, unknown>>;
+
+export interface Script {
+  readonly steps: readonly FileStep[];
+  /** what they do */
+  readonly words: string;
+  readonly seed: number;
+}
+
+type Found = Script & Pick<Failure<unknown, unknown>, 'checker' | 'repeated'>;
+
+export interface Subject {
+  readonly name: string;
+  /** the code that names the system, such as `Lab.target('target.yml')`; null: the API cannot start it */
+  readonly builder: string | null;
+}
+
+export function scenarioText(name: string, { steps, words, seed }: Script, frame: Frame): string {
+  const hypothesis = `The claims hold under: ${words.slice(0, 900)}.`;
+  const document = new Document(
+    { name, hypothesis, seed, ...frame, steps },
+    { aliasDuplicateObjects: false },
+  );
   visit(document, { Seq: (_, list) => list.items.forEach((item) => isMap(item) && (item.flow = true)) });
   return document.toString({ lineWidth: 120 });
 }
 
-/**
- * @param builder the code that names the system, such as `Lab.target('target.yml')`
- * @param isTypeScript false: CommonJS, which jest runs without any configuration
- */
-export function testText(failure: Failure, frame: Frame, builder: string, isTypeScript: boolean): string {
-  const { checker: claim, steps, seed, repeated } = failure;
-  const code = (value: unknown): string => inspect(value, { breakLength: Infinity });
-  const onDisks = fileStepsOf(steps.filter(({ kind }) => kind === 'power-loss'));
+/** @param out a directory. @returns the files that it has written there */
+export function writeFailure(
+  found: Found,
+  given: Frame,
+  { name, builder }: Subject,
+  out: string,
+): { readonly scenario: string; readonly test: string | null } {
+  // These files are meant to be committed. A redacted variable gets its value from the target.
+  const secrets = new Secrets();
+  secrets.learn(given);
+  const frame = secrets.redactAll(given, true);
+  const stem = `${name.slice(0, 12)}-${found.checker.slice(0, 18)}-${found.seed.toString(16)}`;
+  const isModule = existsSync('package.json') && /"type":\s*"module"/.test(readText('package.json'));
+  const ending = existsSync('tsconfig.json') ? 'ts' : isModule ? 'cjs' : 'js';
+  const [scenario, test] = [path.join(out, `${stem}.yml`), path.join(out, `${stem}.test.${ending}`)];
+  mkdirSync(out, { recursive: true });
+  writeFileSync(scenario, scenarioText(stem, found, frame));
+  if (builder !== null) writeFileSync(test, testText(found, frame, builder, ending === 'ts'));
+  return { scenario, test: builder && test };
+}
+
+export function code(value: unknown): string {
+  return inspect(value, { breakLength: Infinity, depth: null });
+}
+
+/** @param isTypeScript false: CommonJS, which jest runs without any configuration */
+function testText(found: Found, frame: Frame, builder: string, isTypeScript: boolean): string {
+  const { checker: claim, steps, words, seed, repeated } = found;
+  const onDisks = steps.filter((step) => 'power-loss' in step);
   const calls = [
     ...(frame.variables === undefined ? [] : [`variables(${code(frame.variables)})`]),
-    ...(claim === 'recovery' && frame.claims !== undefined ? [`claims(${code(frame.claims)})`] : []),
+    ...(frame.claims === undefined ? [] : [`claims(${code(frame.claims)})`]),
     ...onDisks.map((step) => `prepareFor(${code({ 'power-loss': step['power-loss'] })})`),
+    ...steps.flatMap(({ link }) => (link === undefined ? [] : `prepareFor(${code({ link, reset: true })})`)),
     `seed(${seed})`,
     'start()',
   ];
@@ -41,16 +85,14 @@ export function testText(failure: Failure, frame: Frame, builder: string, isType
     ...(/(?<=\.use\()\w+/.exec(builder) ?? []).map((plugin) => importOf(plugin, `aethel-chaos/${plugin}`)),
     isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
   ];
-  return `// Written by aethel-chaos explore. It failed again in ${repeated.failed} of ${repeated.of} runs.
+  return `// Written by aethel-chaos. It failed again in ${repeated.failed} of ${repeated.of} runs.
 ${imports.join('\n')}
 
-test(${code(`${claim} holds under: ${inWords(steps)}`)}, async () => {
+test(${code(`${claim} holds under: ${words}`)}, async () => {
   const lab = await ${builder}
 ${[...new Set(calls)].map((call) => `    .${call}`).join('\n')};
   await lab.play([
-${fileStepsOf(steps)
-  .map((step) => `    ${code(step)},`)
-  .join('\n')}
+${steps.map((step) => `    ${code(step)},`).join('\n')}
   ]);
   await expect(lab).toHold(${code(claim)});
 }, 600_000);

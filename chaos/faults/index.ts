@@ -16,6 +16,7 @@ import { powerLoss } from './power-loss.ts';
 import { restartElsewhere } from './restart-elsewhere.ts';
 import { restart } from './restart.ts';
 import { backup, restore, wipe } from './state.ts';
+import { syscall } from './syscall.ts';
 
 export const BUILT_IN_FAULTS: readonly FaultKind[] = [
   partition,
@@ -33,6 +34,7 @@ export const BUILT_IN_FAULTS: readonly FaultKind[] = [
   cpuHog,
   diskFull,
   powerLoss,
+  syscall,
   corrupt,
   backup,
   restore,

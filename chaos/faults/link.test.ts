@@ -182,6 +182,8 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
   it.each([
     [{ match: '^b', first: 2 }, ['a', '', '', 'bbb']],
     [{ match: '^b', first: 'all' }, ['a', '', '', '']],
+    [{ bytes: 3 }, ['a', 'b', 'bb', '']],
+    [{ match: '^b', reconnection: true }, ['a', '', '', 'bbb']],
     [{ predicate: 0 }, ['a', 'b', '', 'bbb']],
   ])('hits only the requests of %j', async (aim, wanted) => {
     const { dial, inject } = await open();
@@ -215,6 +217,44 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
     ])
       statuses.push((await fetch(`http://${HOST}:${port}/${path}`, { method })).status);
     expect({ statuses, acted }).toEqual({ statuses: [200, 200, 503, 200], acted: served });
+  });
+
+  it('closes the open connections first, if it aims at a handshake', async () => {
+    const { dial, inject } = await open();
+    const client = await dial();
+    client.socket.write('a');
+    await eventually(() => client.heard === 'a');
+    await inject({ lose: 'request', fresh: true });
+    await eventually(() => client.ending === 'closed');
+  });
+
+  it('passes on an early answer to an upload, although the server has closed', async () => {
+    const refusing = net.createServer((socket) =>
+      socket.once('data', () => socket.write('no', () => socket.destroy())),
+    );
+    const { dial } = await open(refusing);
+    for (let tries = 0; tries < 10; tries += 1) {
+      const client = await dial();
+      client.socket.write(Buffer.alloc(200_000));
+      await eventually(() => client.ending !== '');
+      expect(client.heard).toBe('no');
+    }
+  });
+
+  it('lets a healed fault, which still waits for its answer, hide no later one', async () => {
+    let received = '';
+    const { dial, inject, heal } = await open(
+      net.createServer((one) => one.on('data', (data) => (received += String(data)))),
+    );
+    const client = await dial();
+    await inject({ lose: 'answer' });
+    client.socket.write('a');
+    await eventually(() => received === 'a');
+    await heal();
+    await inject({ lose: 'request' });
+    client.socket.write('b');
+    await eventually(() => client.ending === 'closed');
+    expect(received).toBe('a');
   });
 
   it('writes no status into another protocol', async () => {

@@ -39,6 +39,12 @@ const AIM = {
     .regex(/^([A-Z]+|\*) \/\S{0,2000}$/, 'must be a method and a path, like POST /orders/*')
     .optional()
     .describe('only requests with this method and path; * matches anything'),
+  bytes: Bytes.optional().describe('only requests of this size, which also shows in TLS'),
+  fresh: z.literal(true).optional().describe('first closes the open connections, so that handshakes recur'),
+  reconnection: z
+    .literal(true)
+    .optional()
+    .describe('then also loses the first request of the next connection'),
   predicate: z.int().min(0).optional().describe('set by the API, for a function in `match`'),
   first: z
     .union([z.int().min(1), z.literal('all')], 'must be a number from 1, or all')
@@ -105,7 +111,12 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
         ? 'its predicate exists only in the test that has injected it'
         : problemOf(spec),
     make: (spec, { network }) =>
-      offered(network?.link?.({ kind: 'link', means: inWords(spec) }, conditionsOf(spec, predicates))),
+      offered(
+        network?.link?.(
+          { kind: 'link', means: inWords(spec), hitsMin: spec.reconnection ? 2 : 1 },
+          conditionsOf(spec, predicates),
+        ),
+      ),
   };
 }
 
@@ -114,7 +125,8 @@ export const link = linkWith();
 /** All links of the fault share one count of requests. */
 export function conditionsOf(spec: LinkSpec, predicates?: Predicates): ConditionOf {
   const action = actionOf(spec);
-  const condition = action === null ? toxicOf(spec) : { decide: aimed(action, spec, predicates) };
+  const condition =
+    action === null ? toxicOf(spec) : { fresh: spec.fresh, decide: aimed(action, spec, predicates) };
   return ({ from, to, role }) =>
     spec.nodes.includes(to) && (spec.from?.includes(from) ?? true) && coversPort(spec, role)
       ? condition
@@ -152,8 +164,14 @@ function aimed(
     source ? new RegExp(source, 's') : [],
   );
   let left = first === 'all' ? Infinity : first;
-  return async ({ text }) => {
-    if (left === 0 || !patterns.every((pattern) => pattern.test(text))) return null;
+  let isReconnectionDue = options.reconnection === true;
+  return async ({ text, bytes, index }) => {
+    if (left === 0 && index === 0 && isReconnectionDue) {
+      isReconnectionDue = false;
+      return { at: 'toTarget', do: 'lose' };
+    }
+    if (left === 0 || bytes !== (options.bytes ?? bytes) || !patterns.every((pattern) => pattern.test(text)))
+      return null;
     const isMeant = predicate === undefined || (await predicates?.(predicate, text));
     // Another request may have taken the last turn meanwhile.
     if (isMeant !== true || left === 0) return null;

@@ -85,6 +85,7 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   restart: 'reinício',
   'restart at another address': 'reinício em outro endereço',
   'damaged store': 'armazenamento danificado',
+  'system call': 'chamada de sistema',
   'power loss': 'queda de energia',
   'state destroyed': 'estado destruído',
   backup: 'cópia de segurança',

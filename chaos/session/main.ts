@@ -44,7 +44,7 @@ process.stderr.on('error', () => undefined);
 if (!process.connected) endProcess(0);
 
 async function perform({ id, command, args }: Call): Promise<void> {
-  if (command === 'start') session = newSession();
+  if (command === 'start' || command === 'sweep') session = newSession();
   try {
     await reply({ id, value: await Reflect.apply(session[command], session, args) });
   } catch (error) {

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe } from '../api/protocol.ts';
 import type { Commands, Request } from '../api/protocol.ts';
-import type { Outcome, Step } from '../api/types.ts';
+import type { Outcome, Step, SweepChoices, Swept } from '../api/types.ts';
 import type { Invoke } from '../workloads/custom/host.ts';
 import { handleOf } from '../workloads/custom/module.ts';
 import type { NodeHandle } from '../workloads/custom/types.ts';
@@ -20,12 +20,14 @@ import type { ActiveFault, Nemesis } from '../core/nemesis/nemesis.ts';
 import { play } from '../core/nemesis/play.ts';
 import { diagnosisLines } from '../core/run/diagnosis.ts';
 import type { SharedCluster } from '../core/run/shared-cluster.ts';
+import type { Frame } from '../explore/written.ts';
 import { linkWith } from '../faults/link.ts';
 import { runAndReport } from '../report/write.ts';
 import type { Run } from '../core/run/results.ts';
 import { FILES } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
+import { STABLE_MS, sweep } from '../sweep/command.ts';
 import { subjectOf } from './subject.ts';
 
 interface Started {
@@ -48,6 +50,7 @@ export class Session implements Commands {
   readonly #finishing = Promise.withResolvers<void>();
   readonly #faults = new Map<number, ActiveFault>();
   #isFinishing = false;
+  #sweeping: Promise<Swept> | null = null;
   #directory: string | null = null;
   #ids = 0;
   #started: Started | null = null;
@@ -64,14 +67,35 @@ export class Session implements Commands {
 
   async start(request: Request): ReturnType<Commands['start']> {
     const starting = Promise.withResolvers<Started>();
-    const seed = Number(process.env['AETHEL_SEED'] || (request.seed ?? randomInt(SEED_MAX)));
-    if (!Number.isInteger(seed) || seed < 0 || seed > SEED_MAX)
-      throw new RangeError(`a seed must be a whole number from 0 to ${SEED_MAX}`);
+    const seed = seedOf(request);
     this.#outcome = this.#run(request, seed, starting.resolve).then(
       (run) => ((this.#directory = run.directory), outcomeOf(run)),
     );
     this.#started = await this.#during(starting.promise);
     return { nodes: this.#started.lab.cluster.nodes.map(({ name }) => name), seed };
+  }
+
+  sweep(request: Request, choices: SweepChoices): Promise<Swept> {
+    const { claims, variables, resultsIn = 'chaos-results' } = request;
+    if ('containers' in request.subject)
+      throw new TypeError('a sweep needs a compose project, which it can start anew');
+    const sweeping = async (): Promise<Swept> => {
+      await this.#shared.close();
+      const { target, nodes } = await this.#subjectOf(request, STABLE_MS);
+      const frame = { ...(claims && { claims }), ...(variables && { variables }) } as Frame;
+      const [signal, progress, seed] = [this.#aborting.signal, this.#progress, seedOf(request)];
+      return sweep(target, {
+        ...choices,
+        nodes,
+        seed,
+        frame,
+        out: null,
+        resultsIn: path.resolve(resultsIn),
+        signal,
+        progress,
+      });
+    };
+    return (this.#sweeping = sweeping());
   }
 
   async inject(given: Step): ReturnType<Commands['inject']> {
@@ -148,6 +172,7 @@ export class Session implements Commands {
 
   async end(): Promise<void> {
     this.abort(new Error('the lab is closed'));
+    await this.#sweeping?.catch(() => null);
     const outcome = await this.#outcome?.catch(() => null);
     if (outcome?.verdict === 'interrupted' && outcome.reasons.length > 0)
       throw new Error(describe(outcome.reasons, outcome));
@@ -159,13 +184,7 @@ export class Session implements Commands {
 
   async #run(request: Request, seed: number, started: (parts: Started) => void): Promise<Run> {
     const [{ signal }, progress] = [this.#aborting, this.#progress];
-    const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
-    const invokerOn = (cluster: Cluster): Invoke => ((this.#cluster = cluster), this.#invoke);
-    const { target: plain, nodes } = await subjectOf(
-      request,
-      { source: 'Lab', outline, invokerOn },
-      { signal, progress },
-    );
+    const { target: plain, nodes } = await this.#subjectOf(request);
     const asking = linkWith(async (id, text) => {
       const { value } = await this.#invoke({ path: ['predicates', String(id)], context: { text } }, signal);
       return value === true;
@@ -224,6 +243,13 @@ export class Session implements Commands {
     return isShared ? this.#shared.run(options, key, runAndReport) : runAndReport(options);
   }
 
+  #subjectOf(request: Request, stableMs?: number): ReturnType<typeof subjectOf> {
+    const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
+    const invokerOn = (cluster: Cluster): Invoke => ((this.#cluster = cluster), this.#invoke);
+    const options = { signal: this.#aborting.signal, progress: this.#progress };
+    return subjectOf(request, { source: 'Lab', outline, invokerOn }, options, stableMs);
+  }
+
   /** If the run ends first, this throws its reasons. */
   #during<T>(work: Promise<T>): Promise<T> {
     const ended = async (): Promise<never> => {
@@ -252,6 +278,12 @@ export class Session implements Commands {
     const cluster = this.#cluster ?? this.#parts.lab.cluster;
     return handleOf(cluster, name);
   }
+}
+
+function seedOf(request: Request): number {
+  const seed = Number(process.env['AETHEL_SEED'] || (request.seed ?? randomInt(SEED_MAX)));
+  if (Number.isInteger(seed) && seed >= 0 && seed <= SEED_MAX) return seed;
+  throw new RangeError(`a seed must be a whole number from 0 to ${SEED_MAX}`);
 }
 
 function outcomeOf({ results, proofs, directory }: Run): Outcome {

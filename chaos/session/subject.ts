@@ -36,8 +36,13 @@ export interface PluginModule {
   }) => Subject;
 }
 
-/** @param own the test's functions. @throws TypeError, RangeError, BadFileError */
-export async function subjectOf(request: Request, own: Hosted, options: Options): Promise<Subject> {
+/** @param own the test's functions. @param stableMs see `targetOf`. @throws TypeError, RangeError, BadFileError */
+export async function subjectOf(
+  request: Request,
+  own: Hosted,
+  options: Options,
+  stableMs?: number,
+): Promise<Subject> {
   const { subject, use, scale = {}, backend = 'containers', isShared = false } = request;
   if (IS_PACKAGED && backend !== 'containers') throw new TypeError('the package runs only containers');
   if (isShared && ('plugin' in (use ?? {}) || ('target' in subject && isTargetModule(subject.target))))
@@ -70,7 +75,7 @@ export async function subjectOf(request: Request, own: Hosted, options: Options)
   }
   // The steps of the gate may name replicas that this scale does not have.
   const whole = { ...description, services, gate: [], isOpenEnded: true };
-  return { target: targetOf(whole, isShared ? SHARED_STABLE_MS : undefined), nodes: null };
+  return { target: targetOf(whole, stableMs ?? (isShared ? SHARED_STABLE_MS : undefined)), nodes: null };
 }
 
 /** The target of a plug-in, with the test's functions. */

@@ -24,6 +24,7 @@ const CAPABILITIES = [
     'without jitter',
   ],
   ['`link`', 'proxies', 'the same; open connections are reset', 'no', 'no'],
+  ['`syscalls`', 'strace', 'strace', 'no', 'no'],
   ['`crash`', 'yes', 'yes', 'no', 'no'],
   ['`disk`', 'ext4 on a loop device', 'the same', 'no', 'only `power-loss`'],
   ['`changeState`', 'yes', 'yes', 'yes', 'yes'],

@@ -16,7 +16,7 @@ import { useNextImage } from './next-image.ts';
 
 const EXAMPLES = examplesOf(LATTICE_FAULTS, { nodes: ['node1', 'node2', 'node3'], ports: ['p2p', 'http'] });
 const NEEDS_CONTAINERS =
-  /^(loss|latency|link|dns|crash|clock|disk-full|power-loss|upgrade|freeze: control group)/;
+  /^(loss|latency|link|syscall|dns|crash|clock|disk-full|power-loss|upgrade|freeze: control group)/;
 
 const [engine, runId] = [await connectEngine(), `doctor-${process.pid}`];
 await ensureFaultsImage(engine, console.log, undefined);

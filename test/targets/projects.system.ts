@@ -14,12 +14,18 @@ const ETCD = 'targets/etcd/target.yml';
 const QUEUE = 'test/targets/queue/compose.yml';
 
 it.each([
-  ['a web shop and its database', 'test/targets/shop/compose.yml'],
-  ['a queue and its workers, over IPv4 and IPv6', QUEUE],
-  ['our own compose file', 'docker-compose.yml'],
-])('gives a first verdict on %s', async (_name, compose) => {
-  const said = await chaos(0, ['run', '--target', await drafted(compose)]);
-  expect(said).toMatch(/crash: in effect +yes.*verdict: PASS/s);
+  ['a web shop and its database', 'test/targets/shop/compose.yml', 0, /verdict: PASS/],
+  [
+    'a queue and its workers, over IPv4 and IPv6',
+    QUEUE,
+    2,
+    /excuses: worker.*INCONCLUSIVE\n.*needed worker-1, so[^\n]*\n$/s,
+  ],
+  ['our own compose file', 'docker-compose.yml', 0, /verdict: PASS/],
+])('gives a first verdict on %s', async (_name, compose, exitCode, verdict) => {
+  const said = await chaos(exitCode, ['run', '--target', await drafted(compose)]);
+  expect(said).toMatch(/crash: in effect +yes/);
+  expect(said).toMatch(verdict);
 });
 
 it('exits with 1 if nobody restarts a service', async () => {

@@ -18,6 +18,7 @@ import type {
   StateChange,
   StateChecksums,
   StopReport,
+  Syscalls,
 } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
@@ -33,6 +34,7 @@ import type { Container, Inspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import type { NetworkRules, RuledNode } from './network-rules.ts';
 import { Sidecar } from './sidecar.ts';
+import { syscallsOf } from './strace.ts';
 
 export interface NodeModules {
   readonly engine: ContainerRuntimeClient;
@@ -73,6 +75,9 @@ export class ContainerNode implements RuledNode, ClusterNode {
   networkOwner: ContainerNode = this;
   /** the containers whose `networkOwner` it is */
   sharers: readonly ContainerNode[] = [];
+  readonly syscalls: Syscalls = syscallsOf((script, mayEnd) =>
+    this.#serial.run(() => this.#beside(script, mayEnd)),
+  );
   protected readonly modules: NodeModules;
   readonly #onDeath: NodeOptions['onDeath'];
   readonly #serial = new Serial();
@@ -307,18 +312,8 @@ export class ContainerNode implements RuledNode, ClusterNode {
   /** Kills it the way the OOM killer would, so that its restart policy applies. @returns when, ms since the epoch */
   crash(): Promise<number> {
     return this.#serial.run(async () => {
-      const { engine, runId } = this.modules;
-      const { Pid, StartedAt } = (await this.#catchUp()).State;
-      if (Pid < 2) throw new FaultError(`${this.name} does not run`);
       const at = Date.now();
-      // Only a process outside the container can do this. If the node ends first, another process may get its PID.
-      const script = `grep -q ${this.#id} /proc/${Pid}/cgroup && kill -KILL ${Pid}`;
-      const errand = { runId, image: FAULTS_IMAGE, script, capabilities: ['KILL'], seesProcesses: true };
-      const { code, output } = await runOnce(engine, errand);
-      if (code !== 0) throw new FaultError(`${this.name} cannot be killed: ${output}`);
-      await poll(async () => ((await this.status()).life === StartedAt ? null : true), RESTART);
-      await this.#leave();
-      await this.#catchUp({ isExpected: true });
+      await this.#beside('kill -KILL $first && echo killed', true);
       return at;
     });
   }
@@ -456,6 +451,27 @@ export class ContainerNode implements RuledNode, ClusterNode {
       await this.#catchUp({ isExpected: true });
       return at;
     });
+  }
+
+  /** Runs a script that sees the machine's processes; see ./strace.ts. @param mayEnd its end meanwhile is no death */
+  async #beside(script: string, mayEnd: boolean): Promise<string> {
+    const { engine, runId } = this.modules;
+    const { Pid } = (await this.#catchUp()).State;
+    if (Pid < 2) throw new FaultError(`${this.name} does not run`);
+    // If the node has ended since, another process may have its PID.
+    const find = `first=${Pid}; grep -q ${this.#id} /proc/$first/cgroup || exit 1
+pids=$(grep -ls ${this.#id} /proc/[0-9]*/cgroup | cut -d / -f 3 | xargs)`;
+    const isGone = `grep -qs ${this.#id} /proc/$first/cgroup || echo killed`;
+    const capabilities = ['KILL', ...(script.includes('strace') ? ['SYS_PTRACE', 'DAC_READ_SEARCH'] : [])];
+    const whole = `${find}\n(${script})\n${isGone}`;
+    const errand = { runId, image: FAULTS_IMAGE, script: whole, capabilities, seesProcesses: true };
+    const life = this.#info?.State.StartedAt;
+    const { code, output } = await runOnce(engine, errand);
+    if (code !== 0) throw new FaultError(`${this.name} is out of reach: ${output}`);
+    if (mayEnd && /^killed$/m.test(output))
+      await poll(async () => ((await this.status()).life === life ? null : true), RESTART);
+    await this.#catchUp({ isExpected: mayEnd });
+    return output;
   }
 
   /** With cgroup v1, runc gives up after a moment if a process is in a long system call, and thaws the container. */

@@ -28,6 +28,8 @@ const RATE_STEPS = 20;
 const SLICE_GAP_MS = 1;
 /** How long a side may go on sending after the proxy has closed its connection. */
 const LINGER_MS = 5_000;
+/** How long it may stay silent without closing, as in Linux. */
+const FIN_WAIT_MS = 60_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 type Said = Buffer | 'end' | 'reset';
@@ -52,7 +54,7 @@ export class Pipe {
   readonly #toDialler = laneTo('toDialler');
   #silence: Silence | null = null;
   /** decided, but not done yet */
-  #due: { readonly action: Action; readonly condition: Condition } | null = null;
+  readonly #due = new Map<Condition, Action>();
   #requests = 0;
   /** nothing passes any more */
   #isOver = false;
@@ -111,12 +113,12 @@ export class Pipe {
 
   /** Both sides get what was written, and then a FIN. What they still send is read, or they would get a reset. */
   #close(): void {
-    this.#end((socket) =>
-      socket
-        .end()
-        .resume()
-        .setTimeout(LINGER_MS, () => socket.destroy()),
-    );
+    const deadline = performance.now() + LINGER_MS;
+    this.#end((socket) => {
+      socket.on('data', () => performance.now() > deadline && socket.destroy());
+      socket.setTimeout(FIN_WAIT_MS, () => socket.destroy());
+      socket.end().resume();
+    });
   }
 
   #end(how: (socket: net.Socket) => void): void {
@@ -126,6 +128,7 @@ export class Pipe {
   }
 
   #listenTo(socket: net.Socket, lane: Lane): void {
+    readOnAfterFailedWrite(socket);
     socket.on('data', (chunk: Buffer) => this.#hear(lane, chunk));
     socket.on('end', () => this.#hear(lane, 'end'));
     socket.on('error', () => this.#hear(lane, 'reset'));
@@ -139,7 +142,6 @@ export class Pipe {
   #hear(lane: Lane, said: Said): void {
     if (this.#isOver) return;
     if (typeof said !== 'string' && !this.#mayPass(lane)) this.#modules.kept(said.length);
-    for (const condition of this.#conditionsOf(lane)) if (delayOf(condition, said, 0) > 0) condition.hit?.();
     if ((lane.heldBytes += said.length + ENTRY_BYTES) > HELD_BYTES_MAX) this.#sourceOf(lane)?.pause();
     if (lane.queue.push({ said, at: performance.now() }) === 1) void this.#pump(lane);
   }
@@ -147,16 +149,20 @@ export class Pipe {
   async #pump(lane: Lane): Promise<void> {
     for (let next = lane.queue[0]; next !== undefined; next = lane.queue[0]) {
       const [{ said, at }, jitter] = [next, 2 * Math.random() - 1];
-      await this.#until(lane, () =>
-        this.#mayPass(lane)
-          ? this.#conditionsOf(lane).reduce((due, one) => due + delayOf(one, said, jitter), at)
-          : Infinity,
-      );
+      const counted = new Set<Condition>();
+      const due = (): number => {
+        const delaying = this.#conditionsOf(lane).filter((one) => delayOf(one, said, 0) > 0);
+        for (const one of delaying) if (!counted.has(one) && counted.add(one)) one.hit?.();
+        return this.#mayPass(lane)
+          ? delaying.reduce((sum, one) => sum + delayOf(one, said, jitter), at)
+          : Infinity;
+      };
+      await this.#until(lane, due);
       if (typeof said !== 'string') await this.#intercept(lane, said);
       if (this.#isOver) return;
       if (said === 'reset') this.reset();
       else if (said === 'end') this.#sinkOf(lane)?.end();
-      else await this.#send(lane, said);
+      else await this.#send(lane, said, due);
       lane.queue.shift();
       if ((lane.heldBytes -= said.length + ENTRY_BYTES) <= HELD_BYTES_MAX) this.#sourceOf(lane)?.resume();
     }
@@ -167,43 +173,58 @@ export class Pipe {
     const { conditions } = this.#modules;
     if (lane === this.#toTarget) {
       const index = this.#requests++;
-      for (const condition of conditions) {
-        if (condition.decide === undefined || this.#due !== null || this.#isOver) continue;
-        const action = await condition.decide({ text: chunk.toString('utf8', 0, REQUEST_BYTES_MAX), index });
-        this.#due = action && { action, condition };
-      }
+      for (const condition of conditions) await this.#decide(condition, chunk, index);
     }
-    if (this.#due?.action.at !== lane.direction || this.#isOver) return;
-    const [{ action, condition }, now] = [this.#due, performance.now()];
-    this.#due = null;
-    if (!conditions.has(condition)) return;
-    condition.hit?.();
-    if (action.do === 'delay')
-      return this.#until(lane, () => (conditions.has(condition) ? now + action.ms : 0));
-    if (action.do === 'halve') this.#sinkOf(lane)?.write(chunk.subarray(0, chunk.length >> 1));
-    if (action.do === 'replace') this.#near.write(responseWith(action.status));
-    this.#close();
+    for (const [condition, action] of this.#due) {
+      if (action.at !== lane.direction || this.#isOver) continue;
+      const now = performance.now();
+      this.#due.delete(condition);
+      if (!conditions.has(condition)) continue;
+      condition.hit?.();
+      if (action.do === 'halve') this.#sinkOf(lane)?.write(chunk.subarray(0, chunk.length >> 1));
+      if (action.do === 'replace') this.#near.write(responseWith(action.status));
+      if (action.do !== 'delay') this.#close();
+      else await this.#until(lane, () => (conditions.has(condition) ? now + action.ms : 0));
+    }
   }
 
-  async #send(lane: Lane, chunk: Buffer): Promise<void> {
+  /** The request waits for the decision, unless the condition is lifted meanwhile. */
+  async #decide(condition: Condition, chunk: Buffer, index: number): Promise<void> {
+    if (condition.decide === undefined || this.#due.has(condition) || this.#isOver) return;
+    let isOpen = true;
+    const request = { text: chunk.toString('utf8', 0, REQUEST_BYTES_MAX), bytes: chunk.length, index };
+    void condition.decide(request).then((action) => {
+      if (action !== null) this.#due.set(condition, action);
+      isOpen = false;
+      this.#toTarget.wake();
+    });
+    await this.#until(this.#toTarget, () =>
+      isOpen && this.#modules.conditions.has(condition) ? Infinity : 0,
+    );
+  }
+
+  /** @param due as in `#until`. A fault that comes in the middle of the chunk holds its rest */
+  async #send(lane: Lane, chunk: Buffer, due: () => number): Promise<void> {
+    const left = (one: Condition): number => (one.closeAfter ?? Infinity) - (lane.passed.get(one) ?? 0);
     for (let from = 0; from < chunk.length && !this.#isOver;) {
-      const conditions = this.#conditionsOf(lane);
-      const left = (one: Condition): number => (one.closeAfter ?? Infinity) - (lane.passed.get(one) ?? 0);
-      const sizes = conditions.map((one) =>
+      const sizes = this.#conditionsOf(lane).map((one) =>
         Math.min(one.slice ?? Infinity, Math.ceil((one.rate ?? Infinity) / RATE_STEPS), left(one)),
       );
-      const piece = chunk.subarray(from, from + Math.min(chunk.length, ...sizes));
+      const [piece, now] = [chunk.subarray(from, from + Math.min(chunk.length, ...sizes)), performance.now()];
       const pauseOf = ({ rate = Infinity, slice = Infinity }: Condition): number =>
         (1_000 * piece.length) / rate + (slice < chunk.length ? SLICE_GAP_MS : 0);
-      for (const one of conditions) if (pauseOf(one) > 0 || left(one) <= piece.length) one.hit?.();
-      const now = performance.now();
-      await this.#until(lane, () => now + Math.max(0, ...this.#conditionsOf(lane).map(pauseOf)));
-      const sink = this.#sinkOf(lane);
+      await this.#until(lane, () =>
+        Math.max(due(), now + Math.max(0, ...this.#conditionsOf(lane).map(pauseOf))),
+      );
+      const [sink, conditions] = [this.#sinkOf(lane), this.#conditionsOf(lane)];
       if (this.#isOver || sink?.writable !== true) return;
+      for (const one of conditions) {
+        lane.passed.set(one, (lane.passed.get(one) ?? 0) + piece.length);
+        if (pauseOf(one) > 0 || left(one) <= 0) one.hit?.();
+      }
       this.#modules.delivered(lane.direction, piece);
       await new Promise((resolve) => sink.write(piece, resolve));
       from += piece.length;
-      for (const one of conditions) lane.passed.set(one, (lane.passed.get(one) ?? 0) + piece.length);
       if (conditions.some((one) => left(one) <= 0)) this.#close();
     }
   }
@@ -235,6 +256,21 @@ export class Pipe {
   #sinkOf(lane: Lane): net.Socket | null {
     return lane === this.#toTarget ? this.#far : this.#near;
   }
+}
+
+/**
+ * A server may answer an upload early, and close. Node would destroy the socket at the next write, with that answer
+ * unread. So the error waits until all is read. `_write` is the hook of Node's streams for implementers.
+ */
+function readOnAfterFailedWrite(socket: net.Socket): void {
+  const write = socket._write.bind(socket);
+  let failure: Error | undefined;
+  socket._write = (chunk, encoding, done) =>
+    write(chunk, encoding, (error) => {
+      failure ??= error ?? undefined;
+      done(socket.readableEnded ? error : null);
+    });
+  socket.on('end', () => failure && socket.destroy(failure));
 }
 
 function laneTo(direction: Direction): Lane {

@@ -82,6 +82,7 @@ export class TcpProxy {
   }
 
   impose(condition: Condition): void {
+    if (condition.fresh === true) for (const pipe of this.#pipes) pipe.destroy();
     this.#conditions.add(condition);
     this.#apply();
   }

@@ -5,6 +5,7 @@
 import type { Death } from '../cluster.ts';
 import type { Opened, OpenOptions } from '../target.ts';
 import type { Secrets } from '../util/secrets.ts';
+import type { Verdict } from '../verdict.ts';
 import type { Run } from './results.ts';
 import type { RunOptions } from './run.ts';
 
@@ -22,6 +23,12 @@ export class SharedCluster {
   /** of the run that is under way */
   #died: ((death: Death) => void) | null = null;
   #isSpoilt = false;
+  readonly #harmless: readonly Verdict[];
+
+  /** @param harmless the verdicts after which the cluster stays */
+  constructor(harmless: readonly Verdict[] = ['pass']) {
+    this.#harmless = harmless;
+  }
 
   /** @param key equal for runs that can use the same cluster. @param run as ./run.ts. @throws what it throws */
   async run(options: RunOptions, key: string, run: (options: RunOptions) => Promise<Run>): Promise<Run> {
@@ -47,7 +54,8 @@ export class SharedCluster {
       return (ended = await run({ ...options, target: { ...target, open } }));
     } finally {
       signal.removeEventListener('abort', abort);
-      if (ended?.results.verdict !== 'pass' || this.#aborting.signal.aborted) await this.close();
+      if (!this.#harmless.includes(ended?.results.verdict ?? 'error') || this.#aborting.signal.aborted)
+        await this.close();
     }
   }
 

@@ -2,7 +2,7 @@
  * The capabilities `link` and `delay`. A proxy stands in the network namespace of the node that is dialled, so no
  * address changes, and a dead node is as unreachable as without it. Links from the test have theirs in the lab.
  */
-import type { DelaySpec } from '../../../core/cluster.ts';
+import type { DelaySpec, LinkFault } from '../../../core/cluster.ts';
 import { coversPort, portsInWords } from '../../../core/fault-spec.ts';
 import type { Check } from '../../../core/fault.ts';
 import { TEST } from '../../../core/link.ts';
@@ -35,7 +35,7 @@ export function standingProxies(isMeant: (node: RuledNode) => boolean): Demand {
 }
 
 export function linkPlan(
-  about: Pick<RulePlan, 'kind' | 'means'>,
+  { kind, means, hitsMin = 1 }: LinkFault,
   conditionOf: ConditionOf,
   endpoints: readonly StableEndpoint[],
 ): RulePlan & { readonly proxied: Proxied } {
@@ -55,7 +55,8 @@ export function linkPlan(
       : () => imposed.forEach(({ proxy, condition }) => proxy.lift(condition));
   };
   return {
-    ...about,
+    kind,
+    means,
     blockOf: (node, running) =>
       blockOf(node, (role) =>
         running
@@ -69,7 +70,7 @@ export function linkPlan(
           ),
       ),
     reachOf: () => null,
-    proxied: { isAll: true, impose, hits: () => hits },
+    proxied: { isAll: true, impose, hits: () => (hits < hitsMin ? 0 : hits) },
     traffic: { isBetween: () => true, hitsAt: () => 0 },
   };
 }

@@ -1,0 +1,88 @@
+/** What `explore` and `sweep` do with a failure: play it again, shrink it, and count its repeats. */
+import { ddmin } from '../core/util/ddmin.ts';
+import type { Verdict } from '../core/verdict.ts';
+
+export interface Judged {
+  readonly verdict: Verdict;
+  /** the checkers that failed, those of data first */
+  readonly failed: readonly string[];
+}
+
+export interface Failure<Step, Attempt> {
+  readonly checker: string;
+  readonly steps: readonly Step[];
+  readonly seed: number;
+  /** the last run of these steps that failed */
+  readonly attempt: Attempt;
+  /** in runs after the shrinking */
+  readonly repeated: { readonly failed: number; readonly of: number };
+}
+
+export interface ExaminerOptions<Step, Attempt> {
+  readonly repeats: number;
+  /** Throws when it is interrupted. */
+  readonly attempt: (steps: readonly Step[], seed: number) => Promise<Attempt>;
+  readonly inWords: (steps: readonly Step[]) => string;
+  readonly progress: (line: string) => void;
+}
+
+/** A busy machine can make these fail, so they count only if they fail again. */
+export const OF_TIME = ['recovery', 'limits', 'availability', 'carried', 'mode-honesty', 'mode-traffic'];
+/** The checkers that are not about data, the most telling first. */
+export const OF_LIVENESS = ['stays-up', ...OF_TIME];
+export const RELIABLE_SHARE = 0.8;
+
+export class Examiner<Step, Attempt extends Judged> {
+  readonly #options: ExaminerOptions<Step, Attempt>;
+
+  constructor(options: ExaminerOptions<Step, Attempt>) {
+    this.#options = options;
+  }
+
+  /** Faults keep their lengths: the shortest one that fails would fail only now and then. @param singles tried first */
+  async shrink<F extends Failure<Step, Attempt>>(found: F, singles: readonly Step[] = []): Promise<F> {
+    const { inWords } = this.#options;
+    let best = found;
+    const played = new Set([inWords([]), inWords(found.steps)]);
+    const accept = async (steps: readonly Step[]): Promise<boolean> => {
+      if (played.has(inWords(steps))) return false;
+      played.add(inWords(steps));
+      const attempt = await this.failing({ ...best, steps }, 'shrinking');
+      if (attempt !== null) best = { ...best, steps, attempt };
+      return attempt !== null;
+    };
+    for (const step of singles) if (await accept([step])) return best;
+    const candidates = ddmin(() => best.steps);
+    for (let next = candidates.next(); next.done !== true;) next = candidates.next(await accept(next.value));
+    return best;
+  }
+
+  /** @param share stops early when so large a share of the runs can no longer fail */
+  async repeat<F extends Failure<Step, Attempt>>(failure: F, share = RELIABLE_SHARE): Promise<F> {
+    const { repeats } = this.#options;
+    let [attempt, failed, of] = [failure.attempt, 0, 0];
+    for (; of < repeats && (repeats - of + failed) / repeats >= share; of += 1) {
+      const again = await this.failing(failure, `repeat ${of + 1} of ${repeats}`);
+      if (again !== null) [attempt, failed] = [again, failed + 1];
+    }
+    return { ...failure, attempt, repeated: { failed, of } };
+  }
+
+  /** @returns null unless the same checker fails */
+  async failing({ steps, seed, checker }: Failure<Step, Attempt>, phase: string): Promise<Attempt | null> {
+    const { inWords, progress } = this.#options;
+    const attempt = await this.#options.attempt(steps, seed);
+    const isSame = attempt.failed.includes(checker);
+    progress(`${phase}: ${inWords(steps)}: ${isSame ? `breaks ${checker}` : `no (${attempt.verdict})`}`);
+    return isSame ? attempt : null;
+  }
+}
+
+export function shareOf({ repeated: { failed, of } }: Pick<Failure<unknown, unknown>, 'repeated'>): number {
+  return of === 0 ? 0 : failed / of;
+}
+
+/** The checkers that have failed in a run, those of data first. */
+export function byWeight(failed: readonly string[]): readonly string[] {
+  return failed.toSorted((a, b) => OF_LIVENESS.indexOf(a) - OF_LIVENESS.indexOf(b));
+}

@@ -1,0 +1,172 @@
+/** `sweep`: records a target's points, breaks each once, and writes each finding as a scenario and a jest test. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { crc32 } from 'node:zlib';
+import type { SweepChoices, Swept } from '../api/types.ts';
+import { budgetOf } from '../core/history/properties.ts';
+import { NotSteadyError } from '../core/lab.ts';
+import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
+import type { Target } from '../core/target.ts';
+import { Duration, parseText } from '../core/util/files.ts';
+import { UsageError } from '../core/util/usage-error.ts';
+import { code, writeFailure } from '../explore/written.ts';
+import type { FileStep, Frame } from '../explore/written.ts';
+import { linesOf, renderMap } from './map.ts';
+import { Player } from './player.ts';
+import type { PlayerOptions } from './player.ts';
+import { inWords, keyOf, stepOf } from './points.ts';
+import type { Trial } from './points.ts';
+import { State, Sweep } from './sweep.ts';
+import type { Finding } from './sweep.ts';
+
+export interface SweepOptions extends PlayerOptions, SweepChoices {
+  readonly seed: number;
+  /** the directory for scenarios and tests; null: it writes none */
+  readonly out: string | null;
+  readonly frame?: Frame;
+}
+
+/** The targets of a sweep count a recovery that has lasted this long. A relapse shows in the next trial. */
+export const STABLE_MS = 200;
+
+const STATE_FILE = 'sweep.json';
+/** Guesses, for a project that claims nothing else. */
+const RECOVERY_MS = 20_000;
+const CALL_MS = 10_000;
+/** A proof waits longer than this for its message anyway. */
+const RECURS_MS = 2_000;
+const EXCEPT = {
+  availability: 'a sweep also kills what has no replica',
+  needed: 'a sweep breaks what it has recorded',
+};
+
+/** Also returns after an interruption. @throws UsageError, BadFileError, BackendUnavailableError */
+export async function sweep(target: Target, options: SweepOptions): Promise<Swept> {
+  const { nodes, signal, progress, resume, only, shard: { index, count } = { index: 1, count: 1 } } = options;
+  const name = target.name ?? 'project';
+  const earlier = resume === undefined ? null : readState(resume, name);
+  const budgetMs =
+    options.duration === undefined ? Infinity : Number(options.duration) || Duration.parse(options.duration);
+  const directory = resume ?? makeRunDirectory(options.resultsIn, `sweep-${newRunId()}`);
+  const player = new Player(target, { ...options, resultsIn: directory });
+  const startedAt = performance.now();
+  const now = (): number => performance.now() - startedAt;
+  const state: State = earlier ?? {
+    version: 1,
+    target: name,
+    seed: options.seed,
+    slowestMs: 0,
+    points: [],
+    outcomes: {},
+    findings: [],
+    notes: [],
+  };
+  const stepsOf = (trials: readonly Trial[]): readonly FileStep[] =>
+    trials.map((trial) => stepOf(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0));
+  let running: Sweep | null = null;
+  let leftovers: readonly string[];
+  let problem: string | null = null;
+  try {
+    if (earlier === null)
+      Object.assign(state, await player.record(frameOf(target, options, null), state.seed));
+    const frame = frameOf(target, options, state.slowestMs);
+    running = new Sweep(state, {
+      isOwn: (trial) =>
+        (only?.includes(trial.point.kind) ?? true) && crc32(keyOf(trial)) % count === index - 1,
+      repeats: options.repeats ?? 5,
+      failFast: options.failFast ?? false,
+      budgetMs,
+      now,
+      play: (trials, seed) => {
+        // Only a run that began in time is cut short, and not one that examines a failure.
+        const isCut = now() < budgetMs && new Set(trials).size > 1;
+        return player.play(stepsOf(trials), frame, seed, () => !isCut || now() < budgetMs);
+      },
+      refresh: () => player.close(),
+      save: () => writeJson(directory, STATE_FILE, state),
+      progress,
+    });
+    progress(`${state.points.length} points, ${running.trials.length} trials; seed ${state.seed}`);
+    await running.run();
+  } catch (error) {
+    if (error instanceof NotSteadyError) problem = error.message;
+    else if (!signal.aborted) throw error;
+  } finally {
+    leftovers = await player.close();
+  }
+  const builder = target.builderOf?.(nodes, 'containers') ?? null;
+  const handBack = (finding: Finding): readonly string[] => {
+    const steps = collapsed(stepsOf(finding.steps));
+    const script = { ...finding, steps, words: inWords(finding.steps) };
+    if (options.out === null) return [`steps: await lab.play(${code(steps)});`];
+    const { scenario, test } = writeFailure(
+      script,
+      frameOf(target, options, state.slowestMs),
+      { name, builder },
+      options.out,
+    );
+    return [`scenario: ${scenario}`, ...(test === null ? [] : [`test: ${test}`])];
+  };
+  const verdict = signal.aborted
+    ? 'interrupted'
+    : leftovers.length > 0
+      ? 'error'
+      : (running?.verdict ?? 'inconclusive');
+  const map = {
+    state,
+    trials: running?.trials ?? [],
+    verdict,
+    problems: [
+      ...(problem?.split('\n') ?? []),
+      ...(running?.errors ?? []),
+      ...leftovers.map((what) => `left behind: ${what}`),
+    ],
+  };
+  const report = path.join(directory, FILES.report);
+  writeFileSync(report, renderMap(map, directory));
+  if (running !== null) writeJson(directory, STATE_FILE, state);
+  return {
+    verdict,
+    findings: state.findings.map(({ checker, steps, repeated, foundAtMs }) => ({
+      checker,
+      fault: inWords(steps),
+      repeated,
+      foundAtMs,
+    })),
+    lines: [...linesOf(map, handBack), `report: ${report}`],
+    directory,
+  };
+}
+
+/** @param slowestMs of a call; null: not known yet */
+function frameOf(target: Target, { nodes, frame = {} }: SweepOptions, slowestMs: number | null): Frame {
+  const text = JSON.stringify({ name: 'any', steps: [{ kill: 'one' }], ...frame });
+  const { claims } = target.parse(text, { file: 'sweep', nodes });
+  const except = Object.fromEntries(Object.entries(EXCEPT).filter(([claim]) => claim in claims));
+  if (slowestMs === null) return { ...frame, except };
+  const seconds = (ms: number): string => `${Math.min(600, Math.ceil((ms + 3 * slowestMs) / 1_000))}s`;
+  const callsEnd = Math.min(CALL_MS, budgetOf(claims, 'calls-end') ?? CALL_MS);
+  const own = {
+    recovery: seconds(budgetOf(claims, 'recovery') ?? RECOVERY_MS),
+    'calls-end': seconds(callsEnd),
+  };
+  return { ...frame, claims: { ...frame.claims, ...own }, except };
+}
+
+/** Equal steps become one with `times`. */
+function collapsed(steps: readonly FileStep[]): readonly FileStep[] {
+  const isOneKind = steps.length > 1 && new Set(steps.map(code)).size === 1;
+  return isOneKind ? [{ ...steps[0], after: '0s', times: steps.length }] : steps;
+}
+
+function readState(directory: string, name: string): State {
+  const file = path.join(directory, STATE_FILE);
+  let state: State;
+  try {
+    state = parseText(readFileSync(file, 'utf8'), State, file);
+  } catch (error) {
+    throw new UsageError(`cannot resume: ${(error as Error).message}`);
+  }
+  if (state.target !== name) throw new UsageError(`${file} is a sweep of ${state.target}, not of ${name}`);
+  return state;
+}

@@ -1,0 +1,215 @@
+/** Plays the runs of a sweep on one project, which it restarts only after a failure. */
+import path from 'node:path';
+import { Calls } from '../core/history/call.ts';
+import { FAULT, LAB } from '../core/history/events.ts';
+import { NotSteadyError } from '../core/lab.ts';
+import type { Lab } from '../core/lab.ts';
+import type { ConditionOf } from '../core/link.ts';
+import { play } from '../core/nemesis/play.ts';
+import type { Step } from '../core/nemesis/schedule.ts';
+import { kindOf } from '../core/run/diagnosis.ts';
+import type { Results, Run } from '../core/run/results.ts';
+import { FILES } from '../core/run/run-directory.ts';
+import { scheduleOf } from '../core/run/run.ts';
+import type { RunOptions } from '../core/run/run.ts';
+import { SharedCluster } from '../core/run/shared-cluster.ts';
+import { failedIn } from '../core/run/shrink.ts';
+import type { Target } from '../core/target.ts';
+import { errorMessage } from '../core/util/error-message.ts';
+import { poll } from '../core/util/poll.ts';
+import { byWeight } from '../explore/examiner.ts';
+import { scenarioText } from '../explore/written.ts';
+import type { FileStep, Frame } from '../explore/written.ts';
+import { runAndReport } from '../report/write.ts';
+import { OF_DATA } from '../workloads/adapter/index.ts';
+import { messagePoints, servicePoints, syscallPoints } from './points.ts';
+import type { Heard, Point } from './points.ts';
+import type { Played, State } from './sweep.ts';
+
+export type PlayerOptions = Pick<RunOptions, 'nodes' | 'resultsIn' | 'signal' | 'progress'>;
+
+/** Long enough for the timers of most projects to fire twice. */
+const RECORD_MS = 3_000;
+const RECORD_MS_MAX = 300_000;
+const HEARD_MAX = 20_000;
+/** The clients work this long before the first trial of a run. */
+const CALM_MS = 700;
+/** The claims that are judged only after the recovery. */
+const OF_THE_END = new Set([
+  'no-lost-items',
+  'no-duplicates',
+  'all-processed',
+  ...OF_DATA.map(({ name }) => name),
+]);
+
+export class Player {
+  readonly #target: Target;
+  readonly #options: PlayerOptions;
+  readonly #shared = new SharedCluster(['pass', 'inconclusive']);
+  #runs = 0;
+
+  constructor(target: Target, options: PlayerOptions) {
+    // With a latency among its faults, a project gets all its proxies from the start.
+    const slow: Step = { id: 0, do: 'fault', at: 0, holdMs: 0, spec: { kind: 'latency' } };
+    const open: Target['open'] = (given) =>
+      target.open({ ...given, schedule: { ...given.schedule, steps: [slow] } });
+    this.#target = { ...target, open };
+    this.#options = options;
+  }
+
+  /** Removes the project. @returns all that was ever left behind */
+  close(): Promise<readonly string[]> {
+    return this.#shared.close();
+  }
+
+  /** Watches a clean run, and then one in which all connections begin anew. @throws NotSteadyError */
+  async record(frame: Frame, seed: number): Promise<Pick<State, 'points' | 'slowestMs' | 'notes'>> {
+    const layout = this.#target.layout(this.#options.nodes);
+    const [heard, onFiles, notes] = [[] as Heard[], [] as Point[], [] as string[]];
+    let slowestMs = 0;
+    const clean = await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => {
+      this.#options.progress('recording a clean run');
+      slowestMs = await listen(lab, heard, false);
+      const tracing = servicePoints(layout).map(async ({ victim }) => {
+        const { syscalls } = lab.cluster.nodes.find(({ name }) => name === victim) ?? {};
+        return syscallPoints(victim, (await syscalls?.record(RECORD_MS + slowestMs)) ?? []);
+      });
+      for (const traced of await Promise.allSettled(tracing))
+        if (traced.status === 'fulfilled') onFiles.push(...traced.value);
+        else notes.push(`no system calls are swept: ${errorMessage(traced.reason)}`);
+    });
+    const { verdict, reasons } = clean.results;
+    if (verdict !== 'pass' && !isDecided(clean.results))
+      throw new NotSteadyError(
+        [`the run without a fault is no pass (${verdict})`, ...reasons.slice(0, 5)].join('\n'),
+      );
+    // If this breaks the project, so will the trials of its handshakes.
+    await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => void (await listen(lab, heard, true)));
+    const { points, omitted } = messagePoints(heard, layout);
+    if (omitted > 0) notes.push(`${omitted} rare kinds of message are not swept`);
+    return {
+      points: [...points, ...servicePoints(layout), ...onFiles],
+      slowestMs,
+      notes: [...new Set(notes)],
+    };
+  }
+
+  /** Each step waits for the recovery from the one before. @param goesOn asked before each step but the first */
+  async play(given: readonly FileStep[], frame: Frame, seed: number, goesOn: () => boolean): Promise<Played> {
+    const outcomes: Played['outcomes'][number][] = [];
+    /** by step: when the project had recovered from it */
+    const ends: number[] = [];
+    const steps = given.map((step, i) => ({ ...step, after: i === 0 ? CALM_MS : 0 }));
+    const { results, directory } = await this.#run(steps, frame, seed, async (nemesis, planned) => {
+      let hasDeath = false;
+      nemesis.lab.history.listen((op) => {
+        hasDeath ||= LAB.died.is(op) && op.value.isExcused !== true;
+        if (FAULT.is(op) && op.value.phase === 'unproven') outcomes[op.value.id] = 'not reached';
+      });
+      for (const step of planned) {
+        if (hasDeath || (step.id > 0 && !goesOn())) break;
+        const isSupported = nemesis.whyNot([step]) === null;
+        outcomes.push(isSupported ? 'held' : 'unsupported');
+        if (isSupported) await play(nemesis, [step]);
+        ends.push(nemesis.lab.history.now());
+      }
+    });
+    const failed = byWeight(failedIn(results));
+    const violations = results.checks.flatMap((check) => check.violations);
+    const firstAt = Math.min(...violations.map(({ at }) => at ?? Infinity));
+    const worst = results.checks.find(({ checker }) => checker === failed[0]);
+    const errors = (results.diagnosis?.nodes ?? []).flatMap(({ node, firstError: one }) =>
+      one ? { node, ...one } : [],
+    );
+    const [error] = errors.toSorted((a, b) => a.at - b.at);
+    const hasEnded = results.aborts.length === 0 && !failed.includes('limits');
+    // A user's check is called what it claims.
+    const isJudgedLate = results.checks.some(
+      ({ checker, claim }) => OF_THE_END.has(checker) || checker === claim,
+    );
+    return {
+      verdict: results.verdict,
+      failed: results.verdict === 'fail' ? failed : [],
+      outcomes: failed.length > 0 || isDecided(results) ? outcomes : outcomes.map(() => 'not reached'),
+      blamed: Math.min(outcomes.length - 1, ends.filter((at) => at < firstAt).length),
+      isWhole: hasEnded || (results.aborts.length === 0 && !isJudgedLate),
+      reasons: worst
+        ? [`${worst.claim}: ${worst.detail}`, ...results.reasons.filter(isExample(results)).slice(0, 2)]
+        : results.reasons,
+      symptom: `${worst?.checker} ${kindOf(worst?.violations[0]?.what ?? '')}`,
+      logged: error === undefined ? null : `${error.node}: ${error.text}`,
+      report: path.join(directory, FILES.report),
+    };
+  }
+
+  async #run(
+    steps: readonly FileStep[],
+    frame: Frame,
+    seed: number,
+    act: (nemesis: Parameters<typeof play>[0], planned: readonly Step[]) => Promise<void>,
+  ): Promise<Run> {
+    const [target, { nodes, signal, progress }] = [this.#target, this.#options];
+    const text = scenarioText('sweep', { steps, words: 'the trials of a sweep', seed }, frame);
+    const scenario = target.parse(text, { file: 'sweep', nodes });
+    const fixed = { target, scenario, nodes, seed, rounds: 1, durationMs: null };
+    const schedule = scheduleOf(fixed);
+    // An adapter's keys are the same in every run, so its checks need a project without data.
+    const key = OF_DATA.some(({ name }) => name in scenario.claims) ? String((this.#runs += 1)) : '';
+    const options: RunOptions = {
+      ...this.#options,
+      ...fixed,
+      scenario: { ...scenario, schedule: () => ({ ...schedule, steps: [] }) },
+      backend: 'containers',
+      progress: (line) => line.startsWith('building') && progress(line),
+      act: (nemesis) => act(nemesis, schedule.steps),
+    };
+    const run = await this.#shared.run(options, key, runAndReport);
+    signal.throwIfAborted();
+    return run;
+  }
+}
+
+/** Whether it was inconclusive only for want of a fault: one was not proven, or no `stop` met an open call. */
+function isDecided({ checks, aborts, verdict }: Results): boolean {
+  const isOpen = ({ checker, verdict: own }: Results['checks'][number]): boolean =>
+    own === 'unknown' && checker !== 'graceful-stop';
+  return ['pass', 'inconclusive'].includes(verdict) && aborts.length === 0 && !checks.some(isOpen);
+}
+
+function isExample({ checks }: Results): (reason: string) => boolean {
+  return (reason) => checks.some(({ violations }) => violations.some(({ what }) => what === reason));
+}
+
+/** Notes all requests until each kind of call has been made in full. @returns the time of the longest call, in ms */
+async function listen(
+  { cluster, history, secrets, signal }: Lab,
+  heard: Heard[],
+  isFresh: boolean,
+): Promise<number> {
+  const limit = heard.length + HEARD_MAX;
+  const conditionOf: ConditionOf = (link) => ({
+    fresh: isFresh,
+    decide: async (request) => {
+      if (heard.length < limit)
+        heard.push({ ...link, ...request, text: secrets.redact(request.text.slice(0, 500)), isFresh });
+      return null;
+    },
+  });
+  const fault = cluster.network?.link?.({ kind: 'link', means: 'recording' }, conditionOf);
+  await fault?.inject();
+  const [calls, begun, ended] = [new Calls(), new Set<string>(), new Set<string>()];
+  const [startedAt, seen] = [history.now(), { slowestMs: 0 }];
+  history.listen((op) => {
+    const call = calls.add(op);
+    if (op.type === 'invoke') begun.add(op.f);
+    if (call === null) return;
+    ended.add(call.f);
+    seen.slowestMs = Math.max(seen.slowestMs, call.endedAt - call.invokedAt);
+  });
+  const isDone = async (): Promise<true | null> =>
+    (history.now() - startedAt >= RECORD_MS && begun.size > 0 && (isFresh || begun.size === ended.size)) ||
+    null;
+  await poll(isDone, { everyMs: 100, budgetMs: isFresh ? RECORD_MS : RECORD_MS_MAX, signal });
+  await fault?.lift();
+  return Math.round(seen.slowestMs);
+}

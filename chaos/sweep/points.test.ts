@@ -1,0 +1,78 @@
+import { randomBytes } from 'node:crypto';
+import { callsIn } from '../backends/docker/strace.ts';
+import { readScenarioFile } from '../core/scenario/file.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
+import { messagePoints, servicePoints, stepOf, syscallPoints, trialsOf } from './points.ts';
+import type { Heard } from './points.ts';
+
+const NODES = ['api-1', 'api-2', 'db'];
+const SERVICES = new Map([
+  ['api', ['api-1', 'api-2']],
+  ['db', ['db']],
+]);
+const LAYOUT = { nodes: NODES, servers: ['api-1', 'api-2'], services: SERVICES, ports: ['sql'] };
+const TRACE = `write(5</data/wal/0000000000000000-00000000000000a1.wal>
+write(5</data/wal/0000000000000001-00000000000000b2.wal>
+fdatasync(7</data/db>) = 0
+rename("/data/a.tmp", "/data/a") = 0
+write(1<pipe:[77]>
+write(9<socket:[78]>
+write(3</dev/null>
+write(4</data/$(reboot)>`;
+
+it('names a message by its link and its first words, whatever its ids and its replica', () => {
+  expect(
+    aimsOf(
+      heard('P\0\0\0\x30\0insert into orders values (17)', 20),
+      { ...heard('P\0\0\0\x30\0insert into orders values (a18)', 21), from: 'api-2' },
+      heard('*2\r\n$3\r\nget\r\n$4\r\nk-19\r\n', 22),
+      heard('*2\r\n$3\r\nget\r\n$1\r\nk\r\n*2\r\n$3\r\nget\r\n', 24),
+      heard('Q\0\0\0\x10select target', 23),
+    ),
+  ).toEqual({
+    'api → db: insert into orders': { from: 'api', match: 'insert.*into.*orders' },
+    'api → db: get': { from: 'api', match: '\\bget\\b' },
+    'api → db: select target': { from: 'api', match: 'select.*target' },
+  });
+});
+
+it('aims at a handshake with fresh connections, and leaves out what only the closing has caused', () => {
+  const [hello, retry] = [heard('HELLO', 0), heard('retry', 30)].map((one) => ({ ...one, isFresh: true }));
+  expect(aimsOf(heard('ping', 50), hello as Heard, retry as Heard)).toEqual({
+    'api → db: ping': { from: 'api', match: 'ping' },
+    'api → db: HELLO (handshake)': { from: 'api', match: 'HELLO', fresh: true },
+  });
+});
+
+it('names encrypted messages by their size', () => {
+  const encrypted = Array.from({ length: 3 }, (_, i) => ({
+    ...heard(String(randomBytes(200)), 10 + i),
+    bytes: 200,
+  }));
+  expect(aimsOf(...encrypted)).toEqual({ 'api → db: 200 bytes': { from: 'api', bytes: 200 } });
+});
+
+it('finds the calls on data files, with a pattern for the numbers in their names', () => {
+  expect(callsIn(TRACE)).toEqual([
+    { call: 'write', file: '/data/wal/*.wal' },
+    { call: 'fdatasync', file: '/data/db' },
+    { call: 'rename', file: '/data/a.tmp' },
+  ]);
+});
+
+it('makes of each trial a step that a scenario takes', () => {
+  const { points } = messagePoints([heard('HELLO', 0), heard('ping', 50)], LAYOUT);
+  const trials = trialsOf([...points, ...servicePoints(LAYOUT), ...syscallPoints('db', callsIn(TRACE))]);
+  expect(trials).toHaveLength(2 * 5 + 2 * 5 + 3 * 3);
+  const source = JSON.stringify({ name: 'all', steps: trials.map((trial) => stepOf(trial, 0)) });
+  const target = { layout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
+  expect(readScenarioFile('all.yml', target, null, source).name).toBe('all');
+});
+
+function heard(text: string, index: number): Heard {
+  return { from: 'api-1', to: 'db', role: 'sql', text, bytes: text.length, index, isFresh: false };
+}
+
+function aimsOf(...all: readonly Heard[]): object {
+  return Object.fromEntries(messagePoints(all, LAYOUT).points.map(({ name, aim }) => [name, aim]));
+}

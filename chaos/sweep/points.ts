@@ -1,0 +1,211 @@
+/**
+ * The points of a project, and the trials that break each once. A point is a kind of message on a link, a system call
+ * on a file, or a service. Each trial is a plain step of a scenario, so a finding can be played without the sweep.
+ */
+import { z } from 'zod';
+import type { FileCall } from '../core/cluster.ts';
+import { TEST } from '../core/link.ts';
+import type { Link, Request } from '../core/link.ts';
+import type { Layout } from '../core/scenario/scenario.ts';
+import type { FileStep } from '../explore/written.ts';
+
+export const Point = z.strictObject({
+  kind: z.enum(['message', 'syscall', 'service']),
+  /** like `api → db: insert into orders` */
+  name: z.string(),
+  /** the service or node that its faults name */
+  victim: z.string(),
+  /** the fields of a step that aim at it */
+  aim: z.record(z.string(), z.unknown()),
+});
+export type Point = z.infer<typeof Point>;
+
+interface Way {
+  readonly of: Point['kind'];
+  readonly verb: string;
+  readonly fields?: object;
+  readonly forMs?: number;
+  /** completes "fails if …" */
+  readonly says: string;
+  /** the most similar fault; if that holds, the difference is the cause */
+  readonly contrast?: string;
+}
+
+/** The ways to break a point. Those that find most come first, in case the time runs out. */
+export const WAYS = {
+  'lose-answer': {
+    of: 'message',
+    verb: 'link',
+    fields: { lose: 'answer' },
+    says: 'its answer is lost',
+    contrast: 'lose',
+  },
+  lose: {
+    of: 'message',
+    verb: 'link',
+    fields: { lose: 'request' },
+    says: 'it is lost',
+    contrast: 'lose-answer',
+  },
+  kill: { of: 'service', verb: 'kill', says: 'it is killed' },
+  move: {
+    of: 'service',
+    verb: 'restart-elsewhere',
+    says: 'it comes back at another address',
+    contrast: 'kill',
+  },
+  reconnect: {
+    of: 'message',
+    verb: 'link',
+    fields: { lose: 'request', reconnection: true },
+    says: 'it is lost, and the reconnection too',
+    contrast: 'lose',
+  },
+  away: { of: 'service', verb: 'kill', forMs: 4_000, says: 'it is away for 4 s', contrast: 'kill' },
+  'kill-in': { of: 'syscall', verb: 'syscall', says: 'the node is killed in it' },
+  stop: { of: 'service', verb: 'stop', says: 'it is stopped' },
+  half: {
+    of: 'message',
+    verb: 'link',
+    fields: { lose: 'half-answer' },
+    says: 'half its answer arrives',
+    contrast: 'lose-answer',
+  },
+  freeze: { of: 'service', verb: 'freeze', forMs: 2_000, says: 'it is frozen for 2 s' },
+  stall: {
+    of: 'message',
+    verb: 'link',
+    fields: { delay: '10m', on: 'answer' },
+    forMs: 1_500,
+    says: 'its answer stalls',
+  },
+  EIO: { of: 'syscall', verb: 'syscall', fields: { how: 'EIO' }, says: 'it fails with EIO' },
+  ENOSPC: { of: 'syscall', verb: 'syscall', fields: { how: 'ENOSPC' }, says: 'it fails with ENOSPC' },
+} as const satisfies Record<string, Way>;
+type WayName = keyof typeof WAYS;
+
+export interface Trial {
+  readonly point: Point;
+  readonly way: WayName;
+}
+
+/** `isFresh`: it came after the lab had closed all connections. */
+export type Heard = Link & Request & { readonly isFresh: boolean };
+
+/** A kind of message is named by so many words. */
+const WORDS = 3;
+/** A handshake has at most so many requests. */
+const HANDSHAKE_MAX = 8;
+/** Under TLS, every size is a kind. The most frequent ones are kept. */
+const KINDS_MAX = 24;
+const HTTP = /^[A-Z]+ \S+ HTTP\/1/;
+
+export function trialsOf(points: readonly Point[]): readonly Trial[] {
+  return (Object.keys(WAYS) as WayName[]).flatMap((way) =>
+    points.flatMap((point) => (point.kind === WAYS[way].of ? { point, way } : [])),
+  );
+}
+
+export function keyOf({ point, way }: Trial): string {
+  return `${way} ${point.name}`;
+}
+
+export function contrastOf({ point, way }: Trial): Trial | null {
+  const { contrast }: Way = WAYS[way];
+  return contrast === undefined ? null : { point, way: contrast as WayName };
+}
+
+/** @param waitMs how long a message may take to recur, beyond the seconds that each proof waits */
+export function stepOf({ point, way }: Trial, waitMs: number): FileStep {
+  const { verb, fields, forMs = 0 }: Way = WAYS[way];
+  const ms = forMs + (point.kind === 'message' ? 2 * waitMs : 0);
+  return { [verb]: point.victim, ...point.aim, ...fields, for: `${ms / 1_000}s` };
+}
+
+export function inWords(trials: readonly Trial[]): string {
+  const [first] = trials;
+  if (first !== undefined && trials.length > 1 && trials.every((one) => keyOf(one) === keyOf(first)))
+    return `${inWords([first])}, ${trials.length} times`;
+  return trials.map(({ point, way }) => `[${point.name}] ${WAYS[way].says}`).join('; then ');
+}
+
+/** Replicas are alike, so the first stands for its service. */
+export function servicePoints({ services }: Layout): readonly Point[] {
+  return Array.from(services, ([name, [victim = name]]) => ({ kind: 'service', name, victim, aim: {} }));
+}
+
+export function syscallPoints(victim: string, calls: readonly FileCall[]): readonly Point[] {
+  return calls.map((aim) => ({
+    kind: 'syscall',
+    name: `${victim}: ${aim.call} ${aim.file}`,
+    victim,
+    aim: { ...aim },
+  }));
+}
+
+/** @returns also how many rare kinds it has left out */
+export function messagePoints(
+  heard: readonly Heard[],
+  { services }: Layout,
+): { points: readonly Point[]; omitted: number } {
+  const serviceOf = (node: string): string =>
+    [...services].find(([, own]) => own.includes(node))?.[0] ?? node;
+  const isOfWorkload = ({ from, text }: Heard): boolean => from === TEST && HTTP.test(text);
+  // The workload's own HTTP client is not what is tested, unless nothing else talks.
+  const own = heard.every(isOfWorkload) ? heard : heard.filter((one) => !isOfWorkload(one));
+  const known = own.filter(({ from }) => from === TEST || services.has(serviceOf(from)));
+  const links = Map.groupBy(known, ({ from, to, role }) => `${serviceOf(from)} ${serviceOf(to)} ${role}`);
+  const all = Array.from(links, ([ends, messages]) => {
+    const [from = '', victim = '', role = ''] = ends.split(' ');
+    const hasRoles = [...links.keys()].some(
+      (other) => other !== ends && other.startsWith(`${from} ${victim} `),
+    );
+    return kindsOf(messages).map(({ name, aim }): Point => ({
+      kind: 'message',
+      name: `${from} → ${victim}${hasRoles ? `:${role}` : ''}: ${name}`,
+      victim,
+      aim: { from, ...(hasRoles && { ports: [role] }), ...aim },
+    }));
+  });
+  const points = all.flatMap((kinds) => kinds.slice(0, KINDS_MAX));
+  return { points, omitted: all.flat().length - points.length };
+}
+
+/** The kinds of message on one link, the most frequent first. */
+function kindsOf(messages: readonly Heard[]): readonly Pick<Point, 'name' | 'aim'>[] {
+  const counts = new Map<string, number>();
+  for (const { text } of messages)
+    for (const token of new Set(text.match(/\w+/g))) counts.set(token, (counts.get(token) ?? 0) + 1);
+  const wordsOf = ({ text }: Heard): readonly string[] => {
+    const isText = text.replaceAll(/[\s -~\0]/g, '').length < text.length / 4;
+    // Ids have digits, but so has a hash that names a script. Encrypted data has letters by chance.
+    const isWord = (token: string): boolean =>
+      /\d/.test(token)
+        ? token.length >= 32 && (counts.get(token) ?? 0) > 1
+        : token.length > 2 && token !== 'redacted' && (isText || (counts.get(token) ?? 0) > 2);
+    return (text.match(/\w+/g) ?? []).filter(isWord).slice(0, WORDS);
+  };
+  const nameOf = (one: Heard): string =>
+    wordsOf(one)
+      .map((word) => word.slice(0, 20))
+      .join(' ') || `${one.bytes} bytes`;
+  const isEarly = ({ index }: Heard): boolean => index < HANDSHAKE_MAX;
+  const hasLongConnections = !messages.every(isEarly);
+  const kinds = [...Map.groupBy(messages, nameOf)].toSorted(([, a], [, b]) => b.length - a.length);
+  // A client that pipelines sends some kinds in one piece. That is no kind of its own.
+  const isKind = (words: readonly string[], isStart = false): boolean =>
+    kinds.some(([name]) => (isStart ? name.split(' ')[0] : name) === words.join(' '));
+  return kinds.flatMap(([name, own]) => {
+    const [first] = own;
+    const isHandshake = own.every(isEarly) && (hasLongConnections || own.every(({ isFresh }) => isFresh));
+    if (first === undefined || (!isHandshake && own.every(({ isFresh }) => isFresh))) return [];
+    const words = wordsOf(first);
+    if (words.some((_, i) => isKind(words.slice(0, i)) && isKind(words.slice(i, i + 1), true))) return [];
+    const [plain, strict] = [words.join('.*'), words.map((word) => `\\b${word}\\b`).join('.*')];
+    const isExact = messages.every(
+      ({ text }) => RegExp(plain, 's').test(text) === RegExp(strict, 's').test(text),
+    );
+    const aim = words.length === 0 ? { bytes: first.bytes } : { match: isExact ? plain : strict };
+    return isHandshake ? { name: `${name} (handshake)`, aim: { ...aim, fresh: true } } : { name, aim };
+  });
+}

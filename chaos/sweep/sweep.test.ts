@@ -1,0 +1,130 @@
+/** The sweep against a model of a project, whose damage lasts until it is restarted. */
+import { linesOf } from './map.ts';
+import { inWords, keyOf } from './points.ts';
+import type { Point, Trial } from './points.ts';
+import { Sweep } from './sweep.ts';
+import type { Played, State, SweepOptions } from './sweep.ts';
+
+const POINTS = Array.from('abcdefghij', (name): Point => ({ kind: 'message', name, victim: 'db', aim: {} }));
+
+/** @param since the keys of the trials since the project's start, this one last. @returns the checker that breaks */
+type Model = (since: readonly string[]) => string | null;
+
+it('plays each trial once on one project, and counts a point that never recurs as not reached', async () => {
+  const { sweep, played, starts, lines } = await swept(() => null);
+  expect([sweep.verdict, played.length, new Set(played).size, starts]).toEqual(['pass', 50, 50, 1]);
+  expect(lines.at(-1)).toBe('9 of 10 points held; trials: 45 held, 5 not reached');
+});
+
+it('confirms a finding alone, sets it against the most similar fault, and groups those that fail alike', async () => {
+  const { sweep, lines } = await swept((since) =>
+    /^lose-answer [cd]$/.test(since.at(-1) ?? '') ? 'no-duplicates' : null,
+  );
+  expect(sweep.verdict).toBe('fail');
+  expect(lines).toContain('no-duplicates fails 5 of 5 times: [c] its answer is lost; 0 of 5 if it is lost');
+  expect(lines).toContain('  1 more trials failed alike, such as lose-answer d');
+  expect(lines.at(-1)).toBe('7 of 10 points held; trials: 43 held, 2 broke, 5 not reached');
+});
+
+it('shrinks damage that builds up to the repetitions that it needs', async () => {
+  const leak: Model = (since) =>
+    since.filter((key) => /^lose [a-f]/.test(key)).length >= 5 ? 'recovery' : null;
+  const { state } = await swept(leak, { failFast: true });
+  expect(state.findings.map(({ steps }) => inWords(steps))).toEqual(['[e] it is lost, 5 times']);
+});
+
+it('shrinks a failure that needs two different trials', async () => {
+  const both: Model = (since) =>
+    since.includes('lose-answer b') && since.at(-1) === 'lose d' ? 'stays-up' : null;
+  const { state } = await swept(both, { failFast: true });
+  expect(state.findings.map(({ steps }) => steps.map(keyOf))).toEqual([['lose-answer b', 'lose d']]);
+});
+
+it.each([
+  ['recovery', 'pass', /^recovery broke once at \[c\]/m],
+  ['no-lost-items', 'fail', /^no-lost-items fails 0 of 1 times/m],
+])('reports a break of %s that never comes again, with the verdict %s', async (checker, verdict, said) => {
+  let steps = 0;
+  const { sweep, lines } = await swept(() => ((steps += 1) === 3 ? checker : null));
+  expect(sweep.verdict).toBe(verdict);
+  expect(lines.join('\n')).toMatch(said);
+});
+
+it('holds no trial whose run ended before its final checks', async () => {
+  const { played } = await swept((since) => (since.at(-1) === 'lose-answer c' ? 'recovery' : null));
+  expect(played.filter((key) => key === 'lose-answer a').length).toBeGreaterThan(1);
+});
+
+it('does not pass when its time is over, and goes on from its state', async () => {
+  let looks = 0;
+  const first = await swept(() => null, { budgetMs: 2.5, now: () => (looks += 1) });
+  expect(first.sweep.verdict).toBe('inconclusive');
+  const second = await swept(() => null, {}, first.state);
+  expect(second.sweep.verdict).toBe('pass');
+  expect(first.played.length + second.played.length).toBe(50);
+});
+
+it('gives up if the lab keeps failing', async () => {
+  const { sweep } = await swept(() => null, {
+    play: async () => ({ ...PASSED, verdict: 'error', isWhole: false }),
+  });
+  expect(sweep.verdict).toBe('error');
+});
+
+const PASSED: Played = {
+  verdict: 'pass',
+  failed: [],
+  outcomes: [],
+  blamed: 0,
+  isWhole: true,
+  reasons: [],
+  symptom: '',
+  logged: null,
+  report: '',
+};
+
+/** The point j never recurs. A missed recovery ends its run at once. */
+async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?: State) {
+  const state = earlier ?? {
+    version: 1,
+    target: 'shop',
+    seed: 1,
+    slowestMs: 0,
+    points: POINTS,
+    outcomes: {},
+    findings: [],
+    notes: [],
+  };
+  const played: string[] = [];
+  let [since, starts] = [[] as string[], 0];
+  const play = async (trials: readonly Trial[]): Promise<Played> => {
+    starts += Number(since.length === 0);
+    const broken: (string | null)[] = [];
+    for (const key of trials.map(keyOf)) {
+      if (broken.includes('recovery')) break;
+      for (const list of [since, played]) list.push(key);
+      broken.push(model(since));
+    }
+    const outcomes = broken.map((_, i) => (trials[i]?.point.name === 'j' ? 'not reached' : 'held'));
+    const blamed = broken.findIndex(Boolean);
+    const checker = broken[blamed];
+    if (!checker) return { ...PASSED, outcomes };
+    since = [];
+    return {
+      ...PASSED,
+      verdict: 'fail',
+      failed: [checker],
+      outcomes,
+      blamed,
+      isWhole: checker !== 'recovery',
+      symptom: checker,
+    };
+  };
+  const nothing = (): undefined => undefined;
+  const fixed = { isOwn: () => true, repeats: 5, failFast: false, budgetMs: Infinity, now: () => 0 };
+  const refresh = async (): Promise<unknown> => (since = []);
+  const sweep = new Sweep(state, { ...fixed, play, refresh, save: nothing, progress: nothing, ...options });
+  await sweep.run();
+  const lines = linesOf({ state, trials: sweep.trials, verdict: sweep.verdict, problems: [] }, () => []);
+  return { sweep, state, played, starts, lines };
+}

@@ -1,0 +1,229 @@
+/**
+ * Plays each trial once, many in one run. The final checks of a run count for all its trials. If a claim breaks, the
+ * trial during which it first did so is examined on a fresh project, and the later ones are played again.
+ */
+import { z } from 'zod';
+import type { Verdict } from '../core/verdict.ts';
+import { Examiner, OF_TIME, RELIABLE_SHARE, shareOf } from '../explore/examiner.ts';
+import type { Failure, Judged } from '../explore/examiner.ts';
+import { contrastOf, inWords, keyOf, Point, trialsOf, WAYS } from './points.ts';
+import type { Trial } from './points.ts';
+
+/** What the sweep needs to know of one run. */
+export interface Played extends Judged {
+  /** one for each trial that it got to */
+  readonly outcomes: readonly ('held' | 'not reached' | 'unsupported')[];
+  /** the trial during which the first violation happened */
+  readonly blamed: number;
+  /** the claims about data were judged, if there are any */
+  readonly isWhole: boolean;
+  /** what is wrong, and its first counterexample */
+  readonly reasons: readonly string[];
+  /** equal for failures that look alike */
+  readonly symptom: string;
+  /** the first error that a node has logged, and never before the fault */
+  readonly logged: string | null;
+  readonly report: string;
+}
+
+const Outcome = z.enum(['held', 'broke', 'not reached', 'unsupported']);
+export type Outcome = z.infer<typeof Outcome>;
+
+const Count = z.strictObject({ failed: z.int(), of: z.int() });
+const Finding = z.strictObject({
+  checker: z.string(),
+  /** the fewest trials that break it */
+  steps: z
+    .array(z.strictObject({ point: Point, way: z.enum(Object.keys(WAYS) as (keyof typeof WAYS)[]) }))
+    .readonly(),
+  seed: z.int(),
+  repeated: Count,
+  contrast: Count.extend({ says: z.string() }).nullable(),
+  cause: z.string(),
+  /** the keys of other trials that failed alike */
+  alike: z.array(z.string()),
+  reasons: z.array(z.string()).readonly(),
+  logged: z.string().nullable(),
+  report: z.string(),
+  foundAtMs: z.number(),
+});
+export type Finding = z.infer<typeof Finding>;
+
+/** sweep.json: all that a later sweep needs to go on. */
+export const State = z.strictObject({
+  version: z.literal(1),
+  target: z.string(),
+  seed: z.int(),
+  /** of the longest call in the clean run */
+  slowestMs: z.number(),
+  points: z.array(Point).readonly(),
+  /** by the key of a trial */
+  outcomes: z.record(z.string(), Outcome),
+  findings: z.array(Finding),
+  /** what was left out, and what failed only once */
+  notes: z.array(z.string()),
+});
+export type State = z.infer<typeof State>;
+
+export interface SweepOptions {
+  /** the trials of this shard */
+  readonly isOwn: (trial: Trial) => boolean;
+  readonly repeats: number;
+  readonly failFast: boolean;
+  /** no further run of trials begins after this time; a failure is still examined */
+  readonly budgetMs: number;
+  /** ms since the start */
+  readonly now: () => number;
+  /** Throws when the sweep is interrupted. A project is never used again after a failure. */
+  readonly play: (trials: readonly Trial[], seed: number) => Promise<Played>;
+  /** The next run starts a new project. */
+  readonly refresh: () => Promise<unknown>;
+  /** Called whenever the state has changed. */
+  readonly save: () => void;
+  readonly progress: (line: string) => void;
+}
+
+/** Trials in one run. A failure wastes up to so many. */
+const BATCH = { min: 4, max: 32 };
+/** How often a trial is played in a row, if it does no harm once. Most pools have ten connections. */
+const TIMES_MAX = 12;
+const ERRORS_MAX = 3;
+/** A busy machine can break these. */
+const MAY_BE_NOISE = [...OF_TIME, 'calls-end', 'all-processed', 'latency', 'latency-p99', 'error-rate'];
+
+export class Sweep {
+  /** why runs have ended without a verdict on the project */
+  readonly errors: string[] = [];
+  readonly trials: readonly Trial[];
+  readonly #state: State;
+  readonly #options: SweepOptions;
+  readonly #examiner: Examiner<Trial, Played>;
+
+  /** @param state is changed in place */
+  constructor(state: State, options: SweepOptions) {
+    this.#state = state;
+    this.#options = options;
+    this.#examiner = new Examiner({ ...options, inWords, attempt: (...given) => this.#playFresh(...given) });
+    this.trials = trialsOf(state.points).filter(options.isOwn);
+  }
+
+  /** As in a gate, at least half of the trials must have proven something. */
+  get verdict(): Verdict {
+    if (this.#state.findings.length > 0) return 'fail';
+    if (this.errors.length >= ERRORS_MAX) return 'error';
+    const held = this.trials.filter((trial) => this.#state.outcomes[keyOf(trial)] === 'held').length;
+    return this.#left.length === 0 && 2 * held >= Math.max(1, this.trials.length) ? 'pass' : 'inconclusive';
+  }
+
+  async run(): Promise<void> {
+    const { play, save, now, budgetMs, failFast, progress } = this.#options;
+    const { outcomes, findings, seed } = this.#state;
+    const [startedAt, atFirst] = [now(), this.#left.length];
+    for (
+      let size = BATCH.max / 2;
+      this.#left.length > 0 && now() < budgetMs && this.errors.length < ERRORS_MAX;
+    ) {
+      if (failFast && findings.length > 0) return;
+      const batch = this.#left.slice(0, size);
+      const played = await play(batch, seed);
+      const hasFailed = played.failed.length > 0 && played.outcomes.length > 0;
+      if (!hasFailed && (played.outcomes.length === 0 || !played.isWhole)) {
+        this.errors.push(played.reasons[0] ?? played.verdict);
+        continue;
+      }
+      const settled = hasFailed
+        ? played.outcomes.slice(0, played.isWhole ? played.blamed : 0)
+        : played.outcomes;
+      for (const [i, outcome] of settled.entries()) outcomes[keyOf(batch[i] as Trial)] = outcome;
+      save();
+      if (hasFailed) await this.#examine(batch.slice(0, played.outcomes.length), played);
+      save();
+      size = hasFailed ? Math.max(BATCH.min, played.blamed) : Math.min(BATCH.max, 2 * size);
+      const [left, { length }] = [this.#left.length, this.trials];
+      const seconds = Math.round(((now() - startedAt) * left) / Math.max(1, atFirst - left) / 1_000);
+      progress(`${length - left} of ${length} trials, ${findings.length} findings; about ${seconds} s left`);
+    }
+  }
+
+  get #left(): readonly Trial[] {
+    return this.trials.filter((trial) => !Object.hasOwn(this.#state.outcomes, keyOf(trial)));
+  }
+
+  async #examine(batch: readonly Trial[], played: Played): Promise<void> {
+    const { outcomes, findings, notes } = this.#state;
+    const suspect = batch[played.blamed] as Trial;
+    const [checker = ''] = played.failed;
+    const causeOf = ({ symptom }: Played): string => `${suspect.point.victim} ${symptom}`;
+    const known = findings.find(({ cause }) => cause === causeOf(played));
+    if (known !== undefined) {
+      known.alike.push(keyOf(suspect));
+      return void (outcomes[keyOf(suspect)] = 'broke');
+    }
+    const foundAtMs = this.#options.now();
+    this.#options.progress(`${checker} broke: ${inWords([suspect])}`);
+    // Each finding has its own seed, which names its files.
+    const seed = (this.#state.seed + findings.length) % 2 ** 32;
+    const found = { checker, steps: batch, seed, attempt: played, repeated: { failed: 0, of: 1 } };
+    const confirmed = await this.#confirm(found, suspect);
+    if (confirmed === null && MAY_BE_NOISE.includes(checker)) {
+      notes.push(`${checker} broke once at ${inWords([suspect])}, and never again; see ${played.report}`);
+      return void (outcomes[keyOf(suspect)] = 'held');
+    }
+    const { attempt, ...failure } = confirmed ?? found;
+    const { reasons, logged, report } = attempt;
+    for (const trial of confirmed?.steps ?? [suspect]) outcomes[keyOf(trial)] = 'broke';
+    const finding = { ...failure, cause: causeOf(played), alike: [], reasons, logged, report, foundAtMs };
+    const index = findings.push({ ...finding, contrast: null }) - 1;
+    if (confirmed !== null) findings[index] = { ...finding, contrast: await this.#contrast(confirmed) };
+  }
+
+  /** Alone; then several times in a row, for damage that builds up; then with its whole run. @returns null: never */
+  async #confirm(found: Failure<Trial, Played>, suspect: Trial): Promise<Failure<Trial, Played> | null> {
+    const { progress } = this.#options;
+    const inARow = (times: number): readonly Trial[] => Array.from({ length: times }, () => suspect);
+    let best: Failure<Trial, Played> | null = null;
+    for (const steps of [[suspect], inARow(TIMES_MAX), ...(found.steps.length > 1 ? [found.steps] : [])]) {
+      if (best !== null && steps === found.steps) break;
+      const attempt = await this.#playFresh(steps, found.seed);
+      const [checker] = attempt.failed;
+      progress(
+        `on a fresh project: ${inWords(steps).slice(0, 200)}: ${checker ? `breaks ${checker}` : 'no'}`,
+      );
+      if (checker === undefined) continue;
+      const again = { ...found, checker, attempt, steps };
+      const fewest =
+        steps === found.steps
+          ? await this.#examiner.shrink(again)
+          : { ...again, steps: inARow(attempt.blamed + 1) };
+      // The damage of one trial may vary, or be a matter of chance.
+      for (const one of steps.length === TIMES_MAX && steps !== found.steps ? [fewest, again] : [fewest]) {
+        const repeated = await this.#examiner.repeat(one);
+        if (best === null || shareOf(repeated) > shareOf(best)) best = repeated;
+        if (shareOf(best) >= RELIABLE_SHARE) return best;
+      }
+    }
+    return best;
+  }
+
+  async #playFresh(trials: readonly Trial[], seed: number): Promise<Played> {
+    await this.#options.refresh();
+    return this.#options.play(trials, seed);
+  }
+
+  /** These runs mostly pass, so they share a project. */
+  async #contrast(failure: Failure<Trial, Played>): Promise<Finding['contrast']> {
+    const steps = failure.steps.flatMap((trial) => contrastOf(trial) ?? []);
+    const [first] = steps;
+    if (first === undefined || steps.length < failure.steps.length || new Set(steps.map(keyOf)).size > 1)
+      return null;
+    return {
+      ...(
+        await new Examiner({ ...this.#options, inWords, attempt: this.#options.play }).repeat(
+          { ...failure, steps },
+          0,
+        )
+      ).repeated,
+      says: WAYS[first.way].says,
+    };
+  }
+}
