@@ -134,7 +134,7 @@ export class Player {
       blamed: Math.min(outcomes.length - 1, ends.filter((at) => at < firstAt).length),
       isWhole: hasEnded || (results.aborts.length === 0 && !isJudgedLate),
       reasons: worst
-        ? [`${worst.claim}: ${worst.detail}`, ...results.reasons.filter(isExample(results)).slice(0, 2)]
+        ? [`${worst.claim}: ${worst.detail}`, ...worst.violations.slice(0, 1).map(({ what }) => what)]
         : results.reasons,
       symptom: `${worst?.checker} ${kindOf(worst?.violations[0]?.what ?? '')}`,
       logged: error === undefined ? null : `${error.node}: ${error.text}`,
@@ -174,10 +174,6 @@ function isDecided({ checks, aborts, verdict }: Results): boolean {
   const isOpen = ({ checker, verdict: own }: Results['checks'][number]): boolean =>
     own === 'unknown' && checker !== 'graceful-stop';
   return ['pass', 'inconclusive'].includes(verdict) && aborts.length === 0 && !checks.some(isOpen);
-}
-
-function isExample({ checks }: Results): (reason: string) => boolean {
-  return (reason) => checks.some(({ violations }) => violations.some(({ what }) => what === reason));
 }
 
 /** Notes all requests until each kind of call has been made in full. @returns the time of the longest call, in ms */

@@ -1,15 +1,5 @@
-/**
- * targets/shop as a team would test it: from the tarball, without root. ROUNDS=5 repeats the tests, and BUSY=4 runs
- * busy loops beside the twin.
- */
-import { spawn } from 'node:child_process';
-import { chmodSync, cpSync, readdirSync } from 'node:fs';
-import path from 'node:path';
-import manifest from '../../package.json' with { type: 'json' };
-import { ROOT } from '../../scripts/packing.ts';
-import { run } from '../secondday/docker.ts';
-import { newDirectory } from '../support/directory.ts';
-import { Project } from './project.ts';
+/** The tests of targets/shop. ROUNDS=5 repeats them, and BUSY=4 runs busy loops beside the twin. */
+import { besideBusyLoops, useShop } from './shop.ts';
 
 /** By bug: what the message of its test must say. */
 const CAUSES = {
@@ -24,28 +14,11 @@ const CAUSES = {
 const ROUNDS = Array.from({ length: Number(process.env['ROUNDS'] ?? 1) }, (_, i) => i + 1);
 const BUSY = Number(process.env['BUSY'] ?? 0);
 
-const project = new Project();
-
-beforeAll(async () => {
-  const release = newDirectory();
-  chmodSync(release, 0o755);
-  await run('npm', ['run', 'release', '--', '--only', 'lab', '--out', release], { cwd: ROOT });
-  const tarball = path.join(release, readdirSync(release).find((name) => name.endsWith('.tgz')) ?? '');
-  cpSync(path.join(ROOT, 'targets/shop'), project.directory, { recursive: true });
-  await project.install(`--save-dev --ignore-scripts ${tarball} jest@${manifest.devDependencies.jest}`);
-});
-afterAll(() => project.remove());
+const project = useShop();
 
 describe.each(ROUNDS)('round %i', () => {
   it(`the twin passes all tests, beside ${BUSY} busy loops`, async () => {
-    const loops = Array.from({ length: BUSY }, () =>
-      spawn('timeout', ['600', 'sh', '-c', 'while :; do :; done'], { detached: true, stdio: 'ignore' }),
-    );
-    try {
-      expect((await project.succeeds('jest')).stderr).toMatch(/Tests: +7 passed/);
-    } finally {
-      for (const loop of loops) loop.kill();
-    }
+    expect((await besideBusyLoops(BUSY, () => project.succeeds('jest'))).stderr).toMatch(/Tests: +7 passed/);
   });
 
   it.each(Object.entries(CAUSES))('the bug %s fails its test, which names the cause', async (BUG, cause) => {

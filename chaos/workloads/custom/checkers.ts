@@ -110,6 +110,8 @@ class Items {
   }
 
   judge(name: string, rule: Rule): Finding {
+    if (this.#complete.size === 0 && this.#error === undefined)
+      return unknown('the run ended before the final list');
     const calls = this.#submitted.filter(({ f }) => this.#complete.has(f));
     const violations = calls.flatMap(({ input: { id }, outcome, node, invokedAt: at }) => {
       const wrong = rule(outcome === 'ok', this.#listed.get(id) ?? []);
