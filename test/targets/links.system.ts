@@ -71,6 +71,16 @@ describe('in a shared project', () => {
   });
 });
 
+it('a port on which nobody listens refuses connections, also behind a proxy', async () => {
+  const services = { proxy: { ports: { http: 80 } }, api: { ports: { api: 3000, closed: 3001 } } };
+  const fields = { services, clients: { port: 'http' }, steady: { http: 'GET /' } };
+  await using lab = await Lab.compose(path.join(SHOP, 'compose.yml')).use(fields).resultsIn(scratch).start();
+  const { output } = await lab
+    .node('proxy')
+    .exec(['bash', '-c', ': </dev/tcp/api/3000 && : </dev/tcp/api/3001']);
+  expect(output).toMatch(/3001: Connection refused/);
+});
+
 it("faults of PostgreSQL in testcontainers hit a pool in the test's process", async () => {
   // Without a registry there is no Ryuk.
   if ('AETHEL_BASE_IMAGE' in process.env) process.env['TESTCONTAINERS_RYUK_DISABLED'] = 'true';

@@ -351,7 +351,9 @@ export class NetworkRules {
           rendered.set(node.name, block);
           namesOf.set(node.name, names);
           if (block.kind === 'proxy') await (await sidecar.proxy()).set(table, block.routes, masksOf(block));
-          await sidecar.load(renderTable(table, block, LEASE_SECONDS));
+          const own =
+            block.kind === 'proxy' ? { ...block, matchesSockets: await sidecar.matchesSockets() } : block;
+          await sidecar.load(renderTable(table, own, LEASE_SECONDS));
           enforced.beginAnew(node.name);
           return true;
         }),

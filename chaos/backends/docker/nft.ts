@@ -33,6 +33,11 @@ interface ProxyBlock {
   readonly routes: readonly Route[];
   /** Of the node's networks. A client must share the first two bytes of its address with one. */
   readonly gateways: readonly string[];
+  /**
+   * The kernel can match sockets, so nothing is redirected while the node does not listen. A proxy that accepts for a
+   * dying node may lose its network before it has told the client.
+   */
+  readonly matchesSockets?: boolean;
 }
 
 /**
@@ -147,7 +152,10 @@ function renderProxy(block: ProxyBlock): string {
   const ofPeers =
     `meta l4proto @lease iif != "lo" ip saddr { ${masks.map(([prefix]) => `${prefix}.0.0/16`).join(', ')} } ` +
     `ip saddr != { ${block.gateways.join(', ')} }`;
-  const detours = listens.map(([to, listen]) => `    ${ofPeers} tcp dport ${to} redirect to :${listen}\n`);
+  const ifOpen = block.matchesSockets === true ? ' socket transparent 0' : '';
+  const detours = listens.map(
+    ([to, listen]) => `    ${ofPeers} tcp dport ${to}${ifOpen} redirect to :${listen}\n`,
+  );
   const unmasks = masks.map(
     ([prefix, mask]) => `    ip saddr ${mask}.0.0/16 snat ip to ip saddr & 0.0.255.255 | ${prefix}.0.0\n`,
   );

@@ -35,6 +35,7 @@ export class Sidecar {
   /** idle shells. Commands that overlap get one each */
   readonly #idle: Shell[] = [];
   #proxy: Promise<RemoteProxy> | undefined;
+  #matchesSockets: Promise<boolean> | undefined;
 
   private constructor(node: string, container: StartedTestContainer) {
     this.#node = node;
@@ -102,6 +103,16 @@ export class Sidecar {
       const { input, output } = await this.#attach(['node', ...NODE_FLAGS, `/tmp/${files[0]?.[0]}`]);
       return new RemoteProxy(input, output);
     })());
+  }
+
+  /** Whether the kernel has nft_socket. */
+  matchesSockets(): Promise<boolean> {
+    const table =
+      'table inet t { chain c { type filter hook prerouting priority 0; socket transparent 0; }; }';
+    return (this.#matchesSockets ??= this.shell('nft --check "$1"', table).then(
+      () => true,
+      () => false,
+    ));
   }
 
   /** Packets that this namespace has exchanged with others. */
