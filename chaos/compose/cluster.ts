@@ -297,7 +297,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     const { target } = this;
     const dialled = dependenciesOf({ ...target, project: this.#project }).map(([, to]) => to);
     const isMeant = ([name, service]: [string, Description['services'][string]]): boolean =>
-      this.#victimsOf('latency').length > 0 ||
+      this.#options.specs.some(({ kind }) => kind === 'latency') ||
       this.#victimsOf('link').includes(name) ||
       (target.isOpenEnded === true && (dialled.includes(name) || !servesClients(service, target)));
     const listening = Object.entries(target.services).filter(([, { ports }]) =>

@@ -57,11 +57,11 @@ export class Examiner<Step, Attempt extends Judged> {
     return best;
   }
 
-  /** @param share stops early when so large a share of the runs can no longer fail */
-  async repeat<F extends Failure<Step, Attempt>>(failure: F, share = RELIABLE_SHARE): Promise<F> {
+  /** Stops early when the failure can no longer count as reliable. */
+  async repeat<F extends Failure<Step, Attempt>>(failure: F): Promise<F> {
     const { repeats } = this.#options;
     let [attempt, failed, of] = [failure.attempt, 0, 0];
-    for (; of < repeats && (repeats - of + failed) / repeats >= share; of += 1) {
+    for (; of < repeats && (repeats - of + failed) / repeats >= RELIABLE_SHARE; of += 1) {
       const again = await this.failing(failure, `repeat ${of + 1} of ${repeats}`);
       if (again !== null) [attempt, failed] = [again, failed + 1];
     }

@@ -57,7 +57,7 @@ it('holds no trial whose run ended before its final checks', async () => {
 
 it('does not pass when its time is over, and goes on from its state', async () => {
   let looks = 0;
-  const first = await swept(() => null, { budgetMs: 2.5, now: () => (looks += 1) });
+  const first = await swept(() => null, { budgetMs: 2, now: () => (looks += 1) });
   expect(first.sweep.verdict).toBe('inconclusive');
   const second = await swept(() => null, {}, first.state);
   expect(second.sweep.verdict).toBe('pass');

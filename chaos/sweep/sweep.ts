@@ -118,14 +118,17 @@ export class Sweep {
   async run(): Promise<void> {
     const { play, save, now, budgetMs, failFast, progress } = this.#options;
     const { outcomes, findings, seed } = this.#state;
-    const [startedAt, atFirst] = [now(), this.#left.length];
+    const pace = { ms: 0, trials: 0 };
     for (
       let size = BATCH.max / 2;
       this.#left.length > 0 && now() < budgetMs && this.errors.length < ERRORS_MAX;
     ) {
       if (failFast && findings.length > 0) return;
       const batch = this.#left.slice(0, size);
+      const startedAt = now();
       const played = await play(batch, seed);
+      pace.ms += now() - startedAt;
+      pace.trials += played.outcomes.length;
       const hasFailed = played.failed.length > 0 && played.outcomes.length > 0;
       if (!hasFailed && (played.outcomes.length === 0 || !played.isWhole)) {
         this.errors.push(played.reasons[0] ?? played.verdict);
@@ -140,7 +143,7 @@ export class Sweep {
       save();
       size = hasFailed ? Math.max(BATCH.min, played.blamed) : Math.min(BATCH.max, 2 * size);
       const [left, { length }] = [this.#left.length, this.trials];
-      const seconds = Math.round(((now() - startedAt) * left) / Math.max(1, atFirst - left) / 1_000);
+      const seconds = Math.round((pace.ms * left) / pace.trials / 1_000);
       progress(`${length - left} of ${length} trials, ${findings.length} findings; about ${seconds} s left`);
     }
   }
@@ -210,20 +213,17 @@ export class Sweep {
     return this.#options.play(trials, seed);
   }
 
-  /** These runs mostly pass, so they share a project. */
-  async #contrast(failure: Failure<Trial, Played>): Promise<Finding['contrast']> {
-    const steps = failure.steps.flatMap((trial) => contrastOf(trial) ?? []);
-    const [first] = steps;
-    if (first === undefined || steps.length < failure.steps.length || new Set(steps.map(keyOf)).size > 1)
-      return null;
-    return {
-      ...(
-        await new Examiner({ ...this.#options, inWords, attempt: this.#options.play }).repeat(
-          { ...failure, steps },
-          0,
-        )
-      ).repeated,
-      says: WAYS[first.way].says,
-    };
+  /** @returns null unless the most similar fault always holds. So these runs can share a project */
+  async #contrast({ steps, seed }: Failure<Trial, Played>): Promise<Finding['contrast']> {
+    const { play, repeats, progress } = this.#options;
+    const others = steps.flatMap((trial) => contrastOf(trial) ?? []);
+    const [first] = others;
+    if (first === undefined || new Set(steps.map(keyOf)).size > 1) return null;
+    for (let run = 1; run <= repeats; run += 1) {
+      progress(`for contrast, ${run} of ${repeats}: ${inWords(others)}`);
+      const { failed, outcomes } = await play(others, seed);
+      if (failed.length > 0 || !outcomes.includes('held')) return null;
+    }
+    return { failed: 0, of: repeats, says: WAYS[first.way].says };
   }
 }

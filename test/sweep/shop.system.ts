@@ -9,7 +9,8 @@ const LIMIT_MS = 1_800_000;
 const FINDINGS = {
   'idle-error': /^stays-up fails/m,
   leak: /^recovery fails .*api → db.*, \d+ times/m,
-  double: /^no-duplicates fails .*insert into orders\] its answer is lost; 0 of \d if it is lost/m,
+  double:
+    /^no-duplicates fails .*insert into orders\] its answer is lost; 0 of \d if it is lost\n(?!.*ECONNRESET)/ms,
   'dual-write': /^all-processed fails .*redis/m,
   'stale-ip': /^recovery fails .*\[api\] it comes back at another address/m,
 };
