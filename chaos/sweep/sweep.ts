@@ -87,6 +87,8 @@ export interface SweepOptions {
 const BATCH = { min: 4, max: 32 };
 /** How often a trial is played in a row, if it does no harm once. Most pools have ten connections. */
 const TIMES_MAX = 12;
+/** If it then breaks a claim at once, that was chance. */
+const TIMES_MIN = 3;
 const ERRORS_MAX = 3;
 /** A busy machine can break these. */
 const MAY_BE_NOISE = [...OF_TIME, 'calls-end', 'all-processed', 'latency', 'latency-p99', 'error-rate'];
@@ -197,7 +199,7 @@ export class Sweep {
       const fewest =
         steps === found.steps
           ? await this.#examiner.shrink(again)
-          : { ...again, steps: inARow(attempt.blamed + 1) };
+          : { ...again, steps: inARow(steps.length === 1 ? 1 : Math.max(TIMES_MIN, attempt.blamed + 1)) };
       // The damage of one trial may vary, or be a matter of chance.
       for (const one of steps.length === TIMES_MAX && steps !== found.steps ? [fewest, again] : [fewest]) {
         const repeated = await this.#examiner.repeat(one);

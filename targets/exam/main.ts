@@ -50,10 +50,13 @@ async function examine(bug: Bug, out: string): Promise<readonly [isFound: boolea
   const { findings } = await sweep(bug, 'buggy', out, '--fail-fast');
   const [[finding], [test]] = [findings, globSync(`${out}/*.test.ts`, { cwd: ROOT })];
   if (finding === undefined || test === undefined) return [false, 'MISSED'];
-  const passes = async (env: object): Promise<boolean> => (await run(['test', '--', test], env)).code === 0;
-  const isCured = await passes(bug.fixed());
+  const isCured = (await run(['test', '--', test], bug.fixed())).code === 0;
   let failed = 0;
-  for (let tries = 0; tries < TRIES && isCured; tries += 1) failed += Number(!(await passes(bug.buggy())));
+  for (let tries = 0; tries < TRIES && isCured; tries += 1) {
+    // An error of the lab fails a test too.
+    const { stdout } = await run(['test', '--', test, '--json'], bug.buggy());
+    failed += Number(/ is broken: |the run has ended: fail/.test(stdout));
+  }
   const isFound = failed >= TRIES - 1;
   const outcome = isCured
     ? `its test failed ${failed} of ${TRIES} times`
