@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { Verdict } from '../core/verdict.ts';
-import { Examiner, OF_TIME, RELIABLE_SHARE, shareOf } from '../explore/examiner.ts';
+import { Examiner, OF_TIME, shareOf } from '../explore/examiner.ts';
 import type { Failure, Judged } from '../explore/examiner.ts';
 import { contrastOf, inWords, keyOf, Point, trialsOf, WAYS } from './points.ts';
 import type { Trial } from './points.ts';
@@ -204,7 +204,7 @@ export class Sweep {
       for (const one of steps.length === TIMES_MAX && steps !== found.steps ? [fewest, again] : [fewest]) {
         const repeated = await this.#examiner.repeat(one);
         if (best === null || shareOf(repeated) > shareOf(best)) best = repeated;
-        if (shareOf(best) >= RELIABLE_SHARE) return best;
+        if (shareOf(best) === 1) return best;
       }
     }
     return best;
