@@ -12,7 +12,7 @@ test('idle-error: the API survives the end of its connections', async () => {
 });
 
 test('leak: a slow database does not empty the pool', async () => {
-  const lab = await shop.start();
+  const lab = await shop.claims({ recovery: '5s' }).start();
   await lab.play([{ link: 'db', from: 'api', delay: '1s', match: 'insert', first: 'all', for: '3s' }]);
   await expect(lab).toPass();
 });

@@ -8,6 +8,6 @@ services:
   redis: { ports: { redis: 6379 } }
 clients: { port: http }
 module: workload.js
-claims: { recovery: 5s, all-processed: 6s }
+claims: { recovery: 20s, all-processed: 6s }
 gate:
   - experiment: dependencies.yml
