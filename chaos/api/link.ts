@@ -9,7 +9,7 @@ export interface Way {
 
 /** Which requests a fault hits. A request is what the client sends in one piece; its answer is what comes back next. */
 export interface Aim {
-  /** Its first 8 KiB, as UTF-8, must contain this text, match this pattern, or pass this function. */
+  /** Its first 8 KiB, as UTF-8, must contain this text in this case, match this pattern, or pass this function. */
   readonly match?: string | RegExp | ((request: string) => boolean);
   /** a method and a path of plain HTTP, like `POST /orders/*` */
   readonly http?: string;
@@ -50,8 +50,8 @@ export class Link<Fault> {
   }
 
   /** Open and new connections are reset. */
-  reset(): Promise<Fault> {
-    return this.#inject({ reset: true });
+  reset(options: Readonly<Record<string, never>> = {}): Promise<Fault> {
+    return this.#inject({ ...options, reset: true });
   }
 
   /** A connection is closed when so many more bytes have passed in one direction. */

@@ -3,14 +3,18 @@ import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import { coversPort, nodes, ports } from '../core/fault-spec.ts';
 import type { SpecOf } from '../core/fault-spec.ts';
+import type { Fault } from '../core/fault.ts';
 import { FOR_EVER_MS, TEST } from '../core/link.ts';
 import type { Action, Condition, ConditionOf, Request } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
 import { Duration } from '../core/util/files.ts';
 import { offered } from './parts/offered.ts';
+import { withChecks } from './parts/on-top.ts';
 
-const Span = Duration.refine((ms) => ms >= 1, 'must be at least 1ms');
+const WORDS_SHOWN = 8;
+
+const Span = Duration.refine((ms) => !(ms < 1), 'must be at least 1ms');
 const Bytes = z.int().min(1).max(Number.MAX_SAFE_INTEGER);
 
 const OF_DATA = {
@@ -110,23 +114,41 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
       spec.predicate !== undefined && predicates === undefined
         ? 'its predicate exists only in the test that has injected it'
         : problemOf(spec),
-    make: (spec, { network }) =>
-      offered(
-        network?.link?.(
-          { kind: 'link', means: inWords(spec), hitsMin: spec.reconnection ? 2 : 1 },
-          conditionsOf(spec, predicates),
-        ),
-      ),
+    make: (spec, { network }) => {
+      const about = { kind: 'link', means: inWords(spec), hitsMin: spec.reconnection ? 2 : 1 };
+      const seen = new Set<string>();
+      const fault = offered(network?.link?.(about, conditionsOf(spec, predicates, seen)));
+      const evidence: Fault['evidence'] = async (options) => {
+        const found = await fault.evidence(options);
+        const why =
+          seen.size === 0
+            ? 'nothing was sent; `from` is who dials'
+            : `requests began with ${[...seen].join(', ')}`;
+        return found.ok ? found : withChecks(found, [{ claim: `${about.means}; ${why}`, holds: false }]);
+      };
+      return {
+        name: 'link',
+        means: about.means,
+        inject: (options) => fault.inject(options),
+        evidence,
+        lift: () => fault.lift(),
+        heal: (options) => fault.heal(options),
+      };
+    },
   };
 }
 
 export const link = linkWith();
 
-/** All links of the fault share one count of requests. */
-export function conditionsOf(spec: LinkSpec, predicates?: Predicates): ConditionOf {
+/** All links of the fault share one count of requests. @param seen gets the first words of some requests */
+export function conditionsOf(spec: LinkSpec, predicates?: Predicates, seen = new Set<string>()): ConditionOf {
   const action = actionOf(spec);
-  const condition =
-    action === null ? toxicOf(spec) : { fresh: spec.fresh, decide: aimed(action, spec, predicates) };
+  const aim = action && aimed(action, spec, predicates);
+  const decide: Condition['decide'] = async (request) => {
+    if (seen.size < WORDS_SHOWN) seen.add(/\b[a-z]{3,20}\b/i.exec(request.text)?.[0] ?? 'no word');
+    return aim?.(request) ?? null;
+  };
+  const condition = action === null ? toxicOf(spec) : { fresh: spec.fresh, decide };
   return ({ from, to, role }) =>
     spec.nodes.includes(to) && (spec.from?.includes(from) ?? true) && coversPort(spec, role)
       ? condition

@@ -171,6 +171,14 @@ export class Session implements Commands {
   }
 
   async end(): Promise<void> {
+    if (
+      this.#started?.nemesis.isIdle === false &&
+      !this.#isFinishing &&
+      !this.#started.nemesis.signal.aborted
+    )
+      console.error(
+        'aethel-chaos: a lab was closed with a fault in force, so that is not proven and nothing is judged',
+      );
     this.abort(new Error('the lab is closed'));
     await this.#sweeping?.catch(() => null);
     const outcome = await this.#outcome?.catch(() => null);

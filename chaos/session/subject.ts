@@ -98,6 +98,10 @@ async function describe(
   options: Options,
 ): Promise<Description> {
   const hasAdapter = given.adapter !== undefined || given['adapter-module'] !== undefined;
+  const hasClients =
+    hasAdapter ||
+    (given.module ?? given.command) !== undefined ||
+    Object.keys(functions.outline.workloads).length > 0;
   const read = (project: string, fields: object): Promise<Description> => {
     const name =
       project
@@ -122,6 +126,7 @@ async function describe(
       DRAFTS.set(key, await draftTarget(sources.compose, options, starting));
     return read(path.basename(path.dirname(sources.compose[0] ?? '')), {
       ...DRAFTS.get(key),
+      ...(hasClients && { steady: undefined }),
       ...own,
       ...sources,
     });
@@ -134,8 +139,6 @@ async function describe(
     }),
   );
   const [port = 'none'] = services.flatMap(([, { ports }]) => Object.keys(ports));
-  const hasClients =
-    hasAdapter || given.module !== undefined || Object.keys(functions.outline.workloads).length > 0;
   const defaults = { clients: { port }, ...(!hasClients && { steady: { connect: true } }) };
   const strange = Object.keys(given.services ?? {}).find((name) => !Object.hasOwn(containers, name));
   if (strange !== undefined) throw new RangeError(`no container was given for the service ${strange}`);

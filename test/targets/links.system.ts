@@ -66,7 +66,7 @@ describe('in a shared project', () => {
   it('a fault that hits no request is not proven', async () => {
     const lab = (last = await shop.start());
     await expect((await lab.link('api', 'db').loseAnswer({ match: 'drop table' })).heal()).rejects.toThrow(
-      '0 times',
+      /0 times.*drop table.*requests began with .*insert/s,
     );
   });
 });

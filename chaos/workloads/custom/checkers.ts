@@ -124,7 +124,9 @@ class Items {
       violations.length === 0
         ? `true of all ${accepted} accepted items`
         : `NOT true of ${violations.length} of ${calls.length} items`;
-    const detail = [counted, ...(UNSEEN[`${name} ${this.#shows}`] ?? [])].join('; ');
+    const detail = [counted, ...((violations.length === 0 && UNSEEN[`${name} ${this.#shows}`]) || [])].join(
+      '; ',
+    );
     return sometimes(
       { ...judged(violations, '', { accepted }), detail },
       [this.#error === undefined, `list failed in the end: ${this.#error}`],
