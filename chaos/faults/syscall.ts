@@ -31,7 +31,7 @@ export const syscall: FaultKind<SpecOf<typeof fields>> = {
     proof: 'strace has seen the call.',
   },
   examples: ({ nodes: [first] }) => ({
-    flush: { nodes: [first], call: 'fdatasync', file: '/var/lib/*/*/*.mdb' },
+    flush: { nodes: [first], call: 'fdatasync', file: '/var/lib/*/*/*/*.mdb' },
   }),
   make: (spec, cluster) => {
     const hit = new Set<string>();
