@@ -6,6 +6,7 @@ x-build: &build
 x-app: &app
   init: true
   image: shop-app
+  pull_policy: never
   restart: unless-stopped
   environment: { BUG: '${BUG:-}', DATABASE_URL: 'postgres://shop@db/postgres' }
   depends_on: { db: { condition: service_healthy }, redis: { condition: service_started } }
@@ -13,6 +14,7 @@ x-soon: &soon { interval: 5s, start_period: 60s, start_interval: 300ms }
 services:
   proxy:
     image: shop-servers
+    pull_policy: never
     command: sh /proxy.sh
     environment: { BUG: '${BUG:-}' }
     volumes: ['./proxy.sh:/proxy.sh:ro']
@@ -26,6 +28,7 @@ services:
   worker: { <<: *app, command: node worker.cjs }
   db:
     image: shop-servers
+    pull_policy: never
     build: { <<: *build, target: servers }
     user: postgres
     stop_signal: SIGINT
@@ -40,6 +43,7 @@ services:
     volumes: ['db:/data']
   redis:
     image: shop-servers
+    pull_policy: never
     command: redis-server --protected-mode no --appendonly yes --dir /data
     volumes: ['redis:/data']
 volumes: { db: {}, redis: {} }
