@@ -73,7 +73,9 @@ describe('the file of a target', () => {
   });
 
   it.each(globSync('targets/*/target.yml', { cwd: ROOT }))('%s is valid, and has a gate', async (file) => {
-    expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(0);
+    // The shop has most of its experiments as jest tests.
+    const fewer = file.includes('shop') ? 0 : 2;
+    expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(fewer);
   });
 });
 
