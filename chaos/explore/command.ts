@@ -20,7 +20,7 @@ import type { Drawn, KindName } from './draw.ts';
 import { byWeight, OF_LIVENESS } from './examiner.ts';
 import { Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
-import { scenarioText, writeFailure } from './written.ts';
+import { framed, scenarioText, writeFailure } from './written.ts';
 import type { Frame, Subject } from './written.ts';
 import { LAB, FAULT } from '../core/history/events.ts';
 
@@ -118,11 +118,7 @@ function frameOf(
   target: Target,
   { variables, nodes }: Options,
 ): { frame: Frame; checkers: readonly string[] } {
-  const parse = (fields: Frame): Scenario =>
-    target.parse(JSON.stringify({ name: 'any', steps: [{ kill: 'one' }], ...fields }), {
-      file: '--var',
-      nodes,
-    });
+  const parse = (fields: Frame): Scenario => framed(target, fields, { file: '--var', nodes });
   const { claims } = parse({});
   const frame = {
     ...(Object.keys(variables).length > 0 && { variables }),

@@ -3,6 +3,8 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { inspect } from 'node:util';
 import { Document, isMap, visit } from 'yaml';
+import type { Scenario } from '../core/scenario/scenario.ts';
+import type { Target } from '../core/target.ts';
 import { readText } from '../core/util/files.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import type { Failure } from './examiner.ts';
@@ -39,6 +41,11 @@ export function scenarioText(name: string, { steps, words, seed }: Script, frame
   );
   visit(document, { Seq: (_, list) => list.items.forEach((item) => isMap(item) && (item.flow = true)) });
   return document.toString({ lineWidth: 120 });
+}
+
+/** A scenario of the target with these fields, for its claims and checkers. @throws BadFileError */
+export function framed(target: Target, frame: Frame, about: Parameters<Target['parse']>[1]): Scenario {
+  return target.parse(JSON.stringify({ name: 'any', steps: [{ kill: 'one' }], ...frame }), about);
 }
 
 /** @param out a directory. @returns the files that it has written there */

@@ -6,10 +6,11 @@ import type { SweepChoices, Swept } from '../api/types.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { NotSteadyError } from '../core/lab.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
+import { defaultsOf } from '../core/scenario/file.ts';
 import type { Target } from '../core/target.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { UsageError } from '../core/util/usage-error.ts';
-import { code, writeFailure } from '../explore/written.ts';
+import { code, framed, writeFailure } from '../explore/written.ts';
 import type { FileStep, Frame } from '../explore/written.ts';
 import { linesOf, renderMap } from './map.ts';
 import { Player } from './player.ts';
@@ -33,6 +34,7 @@ const STATE_FILE = 'sweep.json';
 /** Guesses, for a project that claims nothing else. */
 const RECOVERY_MS = 20_000;
 const CALL_MS = 10_000;
+const LIMIT_MS_MAX = 600_000;
 /** A proof waits longer than this for its message anyway. */
 const RECURS_MS = 2_000;
 const EXCEPT = {
@@ -140,16 +142,15 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
 
 /** @param slowestMs of a call; null: not known yet */
 function frameOf(target: Target, { nodes, frame = {} }: SweepOptions, slowestMs: number | null): Frame {
-  const text = JSON.stringify({ name: 'any', steps: [{ kill: 'one' }], ...frame });
-  const { claims } = target.parse(text, { file: 'sweep', nodes });
+  const { claims } = framed(target, frame, { file: 'sweep', nodes });
   const except = Object.fromEntries(Object.entries(EXCEPT).filter(([claim]) => claim in claims));
   if (slowestMs === null) return { ...frame, except };
-  const seconds = (ms: number): string => `${Math.min(600, Math.ceil((ms + 3 * slowestMs) / 1_000))}s`;
-  const callsEnd = Math.min(CALL_MS, budgetOf(claims, 'calls-end') ?? CALL_MS);
-  const own = {
-    recovery: seconds(budgetOf(claims, 'recovery') ?? RECOVERY_MS),
-    'calls-end': seconds(callsEnd),
+  const defaults = defaultsOf(target).claims;
+  const limit = (claim: string, guessMs: number): string => {
+    const claimedMs = claims[claim] === defaults?.[claim] ? null : budgetOf(claims, claim);
+    return `${Math.ceil(Math.min(LIMIT_MS_MAX, (claimedMs ?? guessMs) + 3 * slowestMs) / 1_000)}s`;
   };
+  const own = { recovery: limit('recovery', RECOVERY_MS), 'calls-end': limit('calls-end', CALL_MS) };
   return { ...frame, claims: { ...frame.claims, ...own }, except };
 }
 

@@ -26,6 +26,8 @@ export interface Played extends Judged {
   readonly report: string;
 }
 
+type Broken = Failure<Trial, Played>;
+
 const Outcome = z.enum(['held', 'broke', 'not reached', 'unsupported']);
 export type Outcome = z.infer<typeof Outcome>;
 
@@ -182,32 +184,38 @@ export class Sweep {
     if (confirmed !== null) findings[index] = { ...finding, contrast: await this.#contrast(confirmed) };
   }
 
-  /** Alone; then several times in a row, for damage that builds up; then with its whole run. @returns null: never */
-  async #confirm(found: Failure<Trial, Played>, suspect: Trial): Promise<Failure<Trial, Played> | null> {
-    const { progress } = this.#options;
-    const inARow = (times: number): readonly Trial[] => Array.from({ length: times }, () => suspect);
-    let best: Failure<Trial, Played> | null = null;
-    for (const steps of [[suspect], inARow(TIMES_MAX), ...(found.steps.length > 1 ? [found.steps] : [])]) {
-      if (best !== null && steps === found.steps) break;
-      const attempt = await this.#playFresh(steps, found.seed);
-      const [checker] = attempt.failed;
-      progress(
-        `on a fresh project: ${inWords(steps).slice(0, 200)}: ${checker ? `breaks ${checker}` : 'no'}`,
-      );
-      if (checker === undefined) continue;
-      const again = { ...found, checker, attempt, steps };
-      const fewest =
-        steps === found.steps
-          ? await this.#examiner.shrink(again)
-          : { ...again, steps: inARow(steps.length === 1 ? 1 : Math.max(TIMES_MIN, attempt.blamed + 1)) };
-      // The damage of one trial may vary, or be a matter of chance.
-      for (const one of steps.length === TIMES_MAX && steps !== found.steps ? [fewest, again] : [fewest]) {
-        const repeated = await this.#examiner.repeat(one);
-        if (best === null || shareOf(repeated) > shareOf(best)) best = repeated;
-        if (shareOf(best) === 1) return best;
-      }
+  /** @returns the first candidate that always fails, or else the most reliable one; null: none has failed again */
+  async #confirm(found: Broken, suspect: Trial): Promise<Broken | null> {
+    let best: Broken | null = null;
+    for await (const candidate of this.#candidates(found, suspect)) {
+      const repeated = await this.#examiner.repeat(candidate);
+      if (best === null || shareOf(repeated) > shareOf(best)) best = repeated;
+      if (shareOf(best) === 1) break;
     }
     return best;
+  }
+
+  /** The suspect alone; several times in a row, for damage that builds up or comes by chance; or with its whole run. */
+  async *#candidates(found: Broken, suspect: Trial): AsyncGenerator<Broken> {
+    const inARow = (times: number): readonly Trial[] => Array.from({ length: times }, () => suspect);
+    const failing = async (steps: readonly Trial[]): Promise<Broken | null> => {
+      const attempt = await this.#playFresh(steps, found.seed);
+      const [checker] = attempt.failed;
+      const outcome = checker === undefined ? 'no' : `breaks ${checker}`;
+      this.#options.progress(`on a fresh project: ${inWords(steps).slice(0, 200)}: ${outcome}`);
+      return checker === undefined ? null : { ...found, checker, attempt, steps };
+    };
+    const alone = await failing([suspect]);
+    if (alone !== null) yield alone;
+    const many = await failing(inARow(TIMES_MAX));
+    if (many !== null) {
+      const needed = Math.max(TIMES_MIN, many.attempt.blamed + 1);
+      if (needed < TIMES_MAX) yield { ...many, steps: inARow(needed) };
+      yield many;
+    }
+    const whole =
+      alone === null && many === null && found.steps.length > 1 ? await failing(found.steps) : null;
+    if (whole !== null) yield await this.#examiner.shrink(whole);
   }
 
   async #playFresh(trials: readonly Trial[], seed: number): Promise<Played> {
@@ -216,7 +224,7 @@ export class Sweep {
   }
 
   /** @returns null unless the most similar fault always holds. So these runs can share a project */
-  async #contrast({ steps, seed }: Failure<Trial, Played>): Promise<Finding['contrast']> {
+  async #contrast({ steps, seed }: Broken): Promise<Finding['contrast']> {
     const { play, repeats, progress } = this.#options;
     const others = steps.flatMap((trial) => contrastOf(trial) ?? []);
     const [first] = others;

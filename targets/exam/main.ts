@@ -73,7 +73,7 @@ async function sweepOnly(
   which: 'buggy' | 'fixed' | 'newest',
   out: string,
 ): Promise<readonly [boolean, string]> {
-  const { verdict, findings } = await sweep(bug, which, out);
+  const { verdict, findings } = await sweep(bug, which, out, '--repeats', '2');
   return [
     verdict === 'pass',
     [verdict, ...findings.map(({ checker, fault }) => `${checker}: ${fault}`)].join('\n  '),
