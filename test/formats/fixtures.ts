@@ -1,16 +1,16 @@
 /**
- * Files that version 1.0 wrote or read. Nothing regenerates them. If a test of this folder fails, the code has broken a
+ * Files that a release wrote or read. Nothing regenerates them. If a test of this folder fails, the code has broken a
  * format: change the code, and leave the fixture (docs/reference/formats.md).
  */
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-export function fixture(name: string): string {
-  return fileURLToPath(new URL(`1.0/${name}`, import.meta.url));
+export function fixture(name: string, release = '1.0'): string {
+  return fileURLToPath(new URL(`${release}/${name}`, import.meta.url));
 }
 
-export function frozen<T = object>(name: string): T {
-  return JSON.parse(readFileSync(fixture(name), 'utf8')) as T;
+export function frozen<T = object>(name: string, release?: string): T {
+  return JSON.parse(readFileSync(fixture(name, release), 'utf8')) as T;
 }
 
 /** A message or key of wire.json. */
