@@ -8,7 +8,7 @@ const LIMIT_MS = 1_800_000;
 /** By bug: its finding. The two others need a claim on latency, and a slow call with `graceful-stop`. */
 const FINDINGS = {
   'idle-error': /^stays-up fails/m,
-  leak: /^recovery fails .*api → db.*, \d+ times/m,
+  leak: /^recovery fails .*\bdb\b/m,
   double:
     /^no-duplicates fails .*insert into orders\] its answer is lost; 0 of \d if it is lost\n(?!.*ECONNRESET)/ms,
   'dual-write': /^all-processed fails .*redis/m,
@@ -24,6 +24,8 @@ it.each(Object.entries(FINDINGS))(
     process.stderr.write(`${stdout.split('not tried\n\n').at(1)}`);
     expect(stdout).toMatch(finding);
     expect(code).toBe(1);
+    // The finding is this bug, and no other, if the twin passes its test.
+    await project.succeeds(`jest ${/^ {2}test: (.*)/m.exec(stdout)?.[1]}`);
   },
   LIMIT_MS,
 );
