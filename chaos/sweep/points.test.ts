@@ -44,11 +44,25 @@ it('aims at a handshake with fresh connections, and leaves out what only the clo
   });
 });
 
-it('names encrypted messages by their size', () => {
-  const encrypted = Array.from({ length: 3 }, (_, i) => ({
+it('names a request of HTTP by its method and its path, whatever its ids and its query', () => {
+  const lines = [
+    'GET /api/v1/orders/17',
+    'GET /api/v1/orders/a18?x=1',
+    'GET /api/v1/stock',
+    'PUT /api/v1/stock',
+  ];
+  const aims = aimsOf(...lines.map((line) => heard(`${line} HTTP/1.1\r\n`, 20)));
+  expect(Object.values(aims)).toEqual(
+    ['GET /api/v1/orders/*', 'GET /api/v1/stock', 'PUT /api/v1/stock'].map((http) => ({ from: 'api', http })),
+  );
+});
+
+it('names encrypted messages by their size, and counts the sizes that are too rare', () => {
+  const encrypted = Array.from({ length: 4 }, (_, i) => ({
     ...heard(String(randomBytes(200)), 10 + i),
-    bytes: 200,
+    bytes: i < 3 ? 200 : 201,
   }));
+  expect(messagePoints(encrypted, LAYOUT).omitted).toBe(1);
   expect(aimsOf(...encrypted)).toEqual({ 'api → db: 200 bytes': { from: 'api', bytes: 200 } });
 });
 

@@ -98,7 +98,9 @@ const WORDS = 3;
 const HANDSHAKE_MAX = 8;
 /** Under TLS, every size is a kind. The most frequent ones are kept. */
 const KINDS_MAX = 24;
-const HTTP = /^[A-Z]+ \S+ HTTP\/1/;
+/** Ids and counters vary the size of encrypted messages. One that was heard less often will hardly recur. */
+const SIZE_HEARD_MIN = 3;
+const HTTP = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
 
 export function trialsOf(points: readonly Point[]): readonly Trial[] {
   return (Object.keys(WAYS) as WayName[]).flatMap((way) =>
@@ -155,24 +157,34 @@ export function messagePoints(
   const own = heard.every(isOfWorkload) ? heard : heard.filter((one) => !isOfWorkload(one));
   const known = own.filter(({ from }) => from === TEST || services.has(serviceOf(from)));
   const links = Map.groupBy(known, ({ from, to, role }) => `${serviceOf(from)} ${serviceOf(to)} ${role}`);
-  const all = Array.from(links, ([ends, messages]) => {
+  let omitted = 0;
+  const points = [...links].flatMap(([ends, messages]) => {
     const [from = '', victim = '', role = ''] = ends.split(' ');
     const hasRoles = [...links.keys()].some(
       (other) => other !== ends && other.startsWith(`${from} ${victim} `),
     );
-    return kindsOf(messages).map(({ name, aim }): Point => ({
+    const kinds = kindsOf(messages);
+    const kept = kinds.filter(({ isRare }) => !isRare).slice(0, KINDS_MAX);
+    omitted += kinds.length - kept.length;
+    return kept.map(({ name, aim }): Point => ({
       kind: 'message',
       name: `${from} → ${victim}${hasRoles ? `:${role}` : ''}: ${name}`,
       victim,
       aim: { from, ...(hasRoles && { ports: [role] }), ...aim },
     }));
   });
-  const points = all.flatMap((kinds) => kinds.slice(0, KINDS_MAX));
-  return { points, omitted: all.flat().length - points.length };
+  return { points, omitted };
+}
+
+/** Like `GET /v1/orders/*`; null unless it is a request of HTTP. */
+function routeOf({ text }: Heard): string | null {
+  return HTTP.exec(text)?.[1]?.replaceAll(/(?<=\/)(?!v\d+(?:\/|$))[^/]*(?:\d|redacted)[^/]*/g, '*') ?? null;
 }
 
 /** The kinds of message on one link, the most frequent first. */
-function kindsOf(messages: readonly Heard[]): readonly Pick<Point, 'name' | 'aim'>[] {
+function kindsOf(
+  messages: readonly Heard[],
+): readonly (Pick<Point, 'name' | 'aim'> & { isRare?: boolean })[] {
   const counts = new Map<string, number>();
   for (const { text } of messages)
     for (const token of new Set(text.match(/\w+/g))) counts.set(token, (counts.get(token) ?? 0) + 1);
@@ -186,9 +198,11 @@ function kindsOf(messages: readonly Heard[]): readonly Pick<Point, 'name' | 'aim
     return (text.match(/\w+/g) ?? []).filter(isWord).slice(0, WORDS);
   };
   const nameOf = (one: Heard): string =>
-    wordsOf(one)
+    routeOf(one) ??
+    (wordsOf(one)
       .map((word) => word.slice(0, 20))
-      .join(' ') || `${one.bytes} bytes`;
+      .join(' ') ||
+      `${one.bytes} bytes`);
   const isEarly = ({ index }: Heard): boolean => index < HANDSHAKE_MAX;
   const hasLongConnections = !messages.every(isEarly);
   const kinds = [...Map.groupBy(messages, nameOf)].toSorted(([, a], [, b]) => b.length - a.length);
@@ -199,13 +213,17 @@ function kindsOf(messages: readonly Heard[]): readonly Pick<Point, 'name' | 'aim
     const [first] = own;
     const isHandshake = own.every(isEarly) && (hasLongConnections || own.every(({ isFresh }) => isFresh));
     if (first === undefined || (!isHandshake && own.every(({ isFresh }) => isFresh))) return [];
+    const named = (aim: object) =>
+      isHandshake ? { name: `${name} (handshake)`, aim: { ...aim, fresh: true } } : { name, aim: { ...aim } };
+    if (routeOf(first) !== null) return named({ http: name });
     const words = wordsOf(first);
+    if (words.length === 0)
+      return { ...named({ bytes: first.bytes }), isRare: !isHandshake && own.length < SIZE_HEARD_MIN };
     if (words.some((_, i) => isKind(words.slice(0, i)) && isKind(words.slice(i, i + 1), true))) return [];
     const [plain, strict] = [words.join('.*'), words.map((word) => `\\b${word}\\b`).join('.*')];
     const isExact = messages.every(
       ({ text }) => RegExp(plain, 's').test(text) === RegExp(strict, 's').test(text),
     );
-    const aim = words.length === 0 ? { bytes: first.bytes } : { match: isExact ? plain : strict };
-    return isHandshake ? { name: `${name} (handshake)`, aim: { ...aim, fresh: true } } : { name, aim };
+    return named({ match: isExact ? plain : strict });
   });
 }

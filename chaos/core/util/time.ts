@@ -16,5 +16,5 @@ export interface Time {
 export const MACHINE_TIME: Time = {
   now: () => performance.now(),
   epochMs: () => Date.now(),
-  wait: (ms, signal) => delay(ms, undefined, { signal }).catch(() => undefined),
+  wait: (ms, signal) => delay(Math.max(0, ms), undefined, { signal }).catch(() => undefined),
 };
