@@ -88,6 +88,8 @@ export class LabProcess {
   constructor() {
     const refusal = whyNodeIsTooOld();
     if (refusal !== null) throw new Error(refusal);
+    if (process.env['LAB_ID'] !== undefined)
+      throw new Error('this test runs as the workload of a lab; skip it while LAB_ID is set');
     // Detached, or a terminal's Ctrl-C would also end the commands with which it cleans up.
     this.#child = spawn(process.execPath, [fileURLToPath(new URL(PROGRAM, import.meta.url))], {
       detached: true,

@@ -26,7 +26,7 @@ const OPTIONS = {
   rounds: whole('--rounds <n>', 'how often the fault is injected', 1, 100).default(1),
   duration: new Option(
     '--duration <time>',
-    'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep goes on',
+    'how long a random scenario injects faults (default: 60s), explore searches (5m), or sweep goes on (no limit)',
   ).argParser(durationOf),
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),

@@ -1,4 +1,5 @@
 /** A target file as a target of the lab: each run gets a new copy of its compose project. */
+import { readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { inspect } from 'node:util';
 import { z } from 'zod';
@@ -35,6 +36,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
     properties: [...Object.keys(claimsOf(schema)), 'stays-up'],
     gate,
     scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
+    hasCommand: description.command !== undefined,
     builderOf: (nodes) => {
       const { services, servers } = schema.layout(nodes);
       const serving = [...services].flatMap(([name, [one = '']]) => (servers.includes(one) ? name : []));
@@ -45,6 +47,15 @@ export function targetOf(description: Description, stableMs?: number): Target {
       readScenario(file, description, { nodes: nodes ?? undefined }, source),
     open: (options) => open(scaled(description, options.nodes), options),
   };
+}
+
+/** The content of a file of compose's `secrets`, if that is one line. */
+function lineIn(file = ''): string {
+  try {
+    return (statSync(file).isFile() && /^(.{1,1000})\s*$/.exec(readFileSync(file, 'utf8'))?.[1]) || '';
+  } catch {
+    return '';
+  }
 }
 
 async function open(description: Description, options: OpenOptions): Promise<Opened> {
@@ -60,7 +71,8 @@ async function open(description: Description, options: OpenOptions): Promise<Ope
     signal,
     progress,
     died: options.died,
-    onProject: ({ services }) => secrets.learn(services),
+    onProject: ({ services, secrets: files = {} }) =>
+      secrets.learn([services, ...Object.values(files).map(({ file }) => ({ secret: lineIn(file) }))]),
   });
   try {
     await cluster.open();

@@ -195,6 +195,7 @@ function subjectOf(target: Target, { target: file, nodes, backend }: Options) {
     name: target.name ?? 'explored',
     flags: flags.flatMap(([name, value]) => (value === null ? [] : `--${name} ${value}`)),
     builder: target.builderOf?.(nodes, backend) ?? null,
+    hasCommand: target.hasCommand,
   };
 }
 

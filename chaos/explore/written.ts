@@ -31,6 +31,8 @@ export interface Subject {
   readonly name: string;
   /** the code that names the system, such as `Lab.target('target.yml')`; null: the API cannot start it */
   readonly builder: string | null;
+  /** see `Target` */
+  readonly hasCommand?: boolean | undefined;
 }
 
 export function scenarioText(name: string, { steps, words, seed }: Script, frame: Frame): string {
@@ -52,9 +54,10 @@ export function framed(target: Target, frame: Frame, about: Parameters<Target['p
 export function writeFailure(
   found: Found,
   given: Frame,
-  { name, builder }: Subject,
+  subject: Subject,
   out: string,
 ): { readonly scenario: string; readonly test: string | null } {
+  const { name, builder } = subject;
   // These files are meant to be committed. A redacted variable gets its value from the target.
   const secrets = new Secrets();
   secrets.learn(given);
@@ -65,7 +68,7 @@ export function writeFailure(
   const [scenario, test] = [path.join(out, `${stem}.yml`), path.join(out, `${stem}.test.${ending}`)];
   mkdirSync(out, { recursive: true });
   writeFileSync(scenario, scenarioText(stem, found, frame));
-  if (builder !== null) writeFileSync(test, testText(found, frame, builder, ending === 'ts'));
+  if (builder !== null) writeFileSync(test, testText(found, frame, { ...subject, builder }, ending === 'ts'));
   return { scenario, test: builder && test };
 }
 
@@ -74,14 +77,21 @@ export function code(value: unknown): string {
 }
 
 /** @param isTypeScript false: CommonJS, which jest runs without any configuration */
-function testText(found: Found, frame: Frame, builder: string, isTypeScript: boolean): string {
+function testText(
+  found: Found,
+  frame: Frame,
+  { builder, hasCommand }: Subject & { builder: string },
+  isTypeScript: boolean,
+): string {
   const { checker: claim, steps, words, seed, repeated } = found;
   const onDisks = steps.filter((step) => 'power-loss' in step);
   const calls = [
     ...(frame.variables === undefined ? [] : [`variables(${code(frame.variables)})`]),
     ...(frame.claims === undefined ? [] : [`claims(${code(frame.claims)})`]),
     ...onDisks.map((step) => `prepareFor(${code({ 'power-loss': step['power-loss'] })})`),
-    ...steps.flatMap(({ link }) => (link === undefined ? [] : `prepareFor(${code({ link, reset: true })})`)),
+    ...steps.flatMap(({ link }) =>
+      link === undefined ? [] : `prepareFor(${code({ link, reset: true })}) // puts a proxy in front of it`,
+    ),
     `seed(${seed})`,
     'start()',
   ];
@@ -92,10 +102,11 @@ function testText(found: Found, frame: Frame, builder: string, isTypeScript: boo
     ...(/(?<=\.use\()\w+/.exec(builder) ?? []).map((plugin) => importOf(plugin, `aethel-chaos/${plugin}`)),
     isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
   ];
+  const skipping = `// The target's command may run this file too.\n(process.env.LAB_ID ? test.skip : test)`;
   return `// Written by aethel-chaos. It failed again in ${repeated.failed} of ${repeated.of} runs.
 ${imports.join('\n')}
 
-test(${code(`${claim} holds under: ${words}`)}, async () => {
+${hasCommand === true ? skipping : 'test'}(${code(`${claim} holds under: ${words}`)}, async () => {
   const lab = await ${builder}
 ${[...new Set(calls)].map((call) => `    .${call}`).join('\n')};
   await lab.play([

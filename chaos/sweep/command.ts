@@ -8,6 +8,7 @@ import { NotSteadyError } from '../core/lab.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
 import { defaultsOf } from '../core/scenario/file.ts';
 import type { Target } from '../core/target.ts';
+import { errorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { code, framed, writeFailure } from '../explore/written.ts';
@@ -63,8 +64,11 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     findings: [],
     notes: [],
   };
+  const latencyMs =
+    budgetOf(framed(target, options.frame ?? {}, { file: 'sweep', nodes }).claims, 'latency') ?? 0;
   const stepsOf = (trials: readonly Trial[]): readonly FileStep[] =>
-    trials.map((trial) => stepOf(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0));
+    trials.map((trial) => stepOf(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0, latencyMs));
+  const inherited = Object.keys(state.outcomes).length;
   let running: Sweep | null = null;
   let leftovers: readonly string[];
   let problem: string | null = null;
@@ -88,7 +92,10 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
       save: () => writeJson(directory, STATE_FILE, state),
       progress,
     });
-    progress(`${state.points.length} points, ${running.trials.length} trials; seed ${state.seed}`);
+    if (earlier !== null && running.left.length === 0)
+      throw new UsageError(`the sweep in ${directory} has played all these trials; start a new one`);
+    const points = new Set(running.trials.map(({ point }) => point));
+    progress(`${points.size} points, ${running.trials.length} trials; seed ${state.seed}`);
     await running.run();
   } catch (error) {
     if (error instanceof NotSteadyError) problem = error.message;
@@ -100,14 +107,20 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
   const handBack = (finding: Finding): readonly string[] => {
     const steps = collapsed(stepsOf(finding.steps));
     const script = { ...finding, steps, words: inWords(finding.steps) };
-    if (options.out === null) return [`steps: await lab.play(${code(steps)});`];
-    const { scenario, test } = writeFailure(
-      script,
-      frameOf(target, options, state.slowestMs),
-      { name, builder },
-      options.out,
-    );
-    return [`scenario: ${scenario}`, ...(test === null ? [] : [`test: ${test}`])];
+    const inline = `steps: await lab.play(${code(steps)});`;
+    if (options.out === null) return [inline];
+    try {
+      const frame = frameOf(target, options, state.slowestMs);
+      const { scenario, test } = writeFailure(
+        script,
+        frame,
+        { name, builder, hasCommand: target.hasCommand },
+        options.out,
+      );
+      return [`scenario: ${scenario}`, ...(test === null ? [] : [`test: ${test}`])];
+    } catch (error) {
+      return [`no test was written: ${errorMessage(error)}`, inline];
+    }
   };
   const verdict = signal.aborted
     ? 'interrupted'
@@ -121,9 +134,13 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     problems: [
       ...(problem?.split('\n') ?? []),
       ...(running?.errors ?? []),
+      ...(inherited === 0
+        ? []
+        : [`${inherited} outcomes are from before --resume, and void if the project has changed`]),
       ...leftovers.map((what) => `left behind: ${what}`),
     ],
   };
+  const resuming = `sweep the same --target with --resume ${directory}`;
   const report = path.join(directory, FILES.report);
   writeFileSync(report, renderMap(map, directory));
   if (running !== null) writeJson(directory, STATE_FILE, state);
@@ -135,7 +152,11 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
       repeated,
       foundAtMs,
     })),
-    lines: [...linesOf(map, handBack), `report: ${report}`],
+    lines: [
+      ...linesOf(map, handBack),
+      ...(running?.left.length ? [`to go on: ${resuming}`] : []),
+      `report: ${report}`,
+    ],
     directory,
   };
 }

@@ -17,6 +17,7 @@ import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { poll } from '../core/util/poll.ts';
+import { REDACTED } from '../core/util/secrets.ts';
 import { byWeight } from '../explore/examiner.ts';
 import { scenarioText } from '../explore/written.ts';
 import type { FileStep, Frame } from '../explore/written.ts';
@@ -34,6 +35,8 @@ const RECORD_MS_MAX = 300_000;
 const HEARD_MAX = 20_000;
 /** The clients work this long before the first trial of a run. */
 const CALM_MS = 700;
+/** Between two lines of progress in a run. */
+const QUIET_MS = 20_000;
 /** The claims that are judged only after the recovery. */
 const OF_THE_END = new Set([
   'no-lost-items',
@@ -70,28 +73,33 @@ export class Player {
     const clean = await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => {
       this.#options.progress('recording a clean run');
       slowestMs = await listen(lab, heard, false);
-      const tracing = servicePoints(layout).map(async ({ victim }) => {
+      const trace = async ({ victim }: Point): Promise<readonly Point[]> => {
         const { syscalls } = lab.cluster.nodes.find(({ name }) => name === victim) ?? {};
-        return syscallPoints(victim, (await syscalls?.record(RECORD_MS + slowestMs)) ?? []);
-      });
-      for (const traced of await Promise.allSettled(tracing))
-        if (traced.status === 'fulfilled') onFiles.push(...traced.value);
-        else notes.push(`no system calls are swept: ${errorMessage(traced.reason)}`);
+        const calls = await syscalls?.record(RECORD_MS + slowestMs).catch((error: unknown) => {
+          notes.push(`the system calls of ${victim} are not swept: ${errorMessage(error)}`);
+        });
+        const shown = (file: string): string => lab.secrets.redact(file).replaceAll(REDACTED, '*');
+        return syscallPoints(
+          victim,
+          (calls ?? []).map(({ call, file }) => ({ call, file: shown(file) })),
+        );
+      };
+      onFiles.push(...(await Promise.all(servicePoints(layout).map(trace))).flat());
     });
     const { verdict, reasons } = clean.results;
     if (verdict !== 'pass' && !isDecided(clean.results))
       throw new NotSteadyError(
         [`the run without a fault is no pass (${verdict})`, ...reasons.slice(0, 5)].join('\n'),
       );
+    if (heard.length + onFiles.length === 0)
+      throw new NotSteadyError('the workload caused no message and no write, so faults would prove nothing');
+    if (heard.every(({ from }) => layout.nodes.includes(from)))
+      notes.push('the lab has heard no message of the workload; check that it uses this copy of the project');
     // If this breaks the project, so will the trials of its handshakes.
     await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => void (await listen(lab, heard, true)));
     const { points, omitted } = messagePoints(heard, layout);
     if (omitted > 0) notes.push(`${omitted} rare kinds of message are not swept`);
-    return {
-      points: [...points, ...servicePoints(layout), ...onFiles],
-      slowestMs,
-      notes: [...new Set(notes)],
-    };
+    return { points: [...points, ...servicePoints(layout), ...onFiles], slowestMs, notes };
   }
 
   /** Each step waits for the recovery from the one before. @param goesOn asked before each step but the first */
@@ -101,13 +109,17 @@ export class Player {
     const ends: number[] = [];
     const steps = given.map((step, i) => ({ ...step, after: i === 0 ? CALM_MS : 0 }));
     const { results, directory } = await this.#run(steps, frame, seed, async (nemesis, planned) => {
-      let hasDeath = false;
+      let [hasDeath, saidAt] = [false, 0];
       nemesis.lab.history.listen((op) => {
         hasDeath ||= LAB.died.is(op) && op.value.isExcused !== true;
         if (FAULT.is(op) && op.value.phase === 'unproven') outcomes[op.value.id] = 'not reached';
       });
       for (const step of planned) {
         if (hasDeath || (step.id > 0 && !goesOn())) break;
+        if (nemesis.lab.history.now() > saidAt + QUIET_MS) {
+          saidAt = nemesis.lab.history.now();
+          this.#options.progress(`trial ${step.id + 1} of ${planned.length} in this run`);
+        }
         const isSupported = nemesis.whyNot([step]) === null;
         outcomes.push(isSupported ? 'held' : 'unsupported');
         if (isSupported) await play(nemesis, [step]);

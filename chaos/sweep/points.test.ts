@@ -36,6 +36,14 @@ it('names a message by its link and its first words, whatever its ids and its re
   });
 });
 
+it('puts no password, and no whole token, into a name or a pattern', () => {
+  const texts = ['AUTH alice sesame', `evalsha ${'9f86d081'.repeat(4)} jobs`];
+  expect(aimsOf(...[...texts, ...texts].map((text) => heard(text, 20)))).toEqual({
+    'api → db: AUTH': { from: 'api', match: 'AUTH' },
+    'api → db: evalsha 9f86d0 jobs': { from: 'api', match: 'evalsha.*9f86d0.*jobs' },
+  });
+});
+
 it('aims at a handshake with fresh connections, and leaves out what only the closing has caused', () => {
   const [hello, retry] = [heard('HELLO', 0), heard('retry', 30)].map((one) => ({ ...one, isFresh: true }));
   expect(aimsOf(heard('ping', 50), hello as Heard, retry as Heard)).toEqual({

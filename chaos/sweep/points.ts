@@ -94,6 +94,9 @@ export type Heard = Link & Request & { readonly isFresh: boolean };
 
 /** A kind of message is named by so many words. */
 const WORDS = 3;
+/** Names end up in files that are committed. So they end at such a word, and show only the start of a hash or token. */
+const BEFORE_SECRET = /^(auth|pass|secret|token|login)/i;
+const HASH_SHOWN = 6;
 /** A handshake has at most so many requests. */
 const HANDSHAKE_MAX = 8;
 /** Under TLS, every size is a kind. The most frequent ones are kept. */
@@ -117,10 +120,13 @@ export function contrastOf({ point, way }: Trial): Trial | null {
   return contrast === undefined ? null : { point, way: contrast as WayName };
 }
 
-/** @param waitMs how long a message may take to recur, beyond the seconds that each proof waits */
-export function stepOf({ point, way }: Trial, waitMs: number): FileStep {
+/**
+ * @param waitMs how long a message may take to recur, beyond the seconds that each proof waits
+ * @param latencyMs how long a call may take. A stall outlasts that, so it shows a missing timeout
+ */
+export function stepOf({ point, way }: Trial, waitMs: number, latencyMs = 0): FileStep {
   const { verb, fields, forMs = 0 }: Way = WAYS[way];
-  const ms = forMs + (point.kind === 'message' ? 2 * waitMs : 0);
+  const ms = forMs + (point.kind === 'message' ? 2 * waitMs : 0) + (way === 'stall' ? latencyMs : 0);
   return { [verb]: point.victim, ...point.aim, ...fields, for: `${ms / 1_000}s` };
 }
 
@@ -195,7 +201,10 @@ function kindsOf(
       /\d/.test(token)
         ? token.length >= 32 && (counts.get(token) ?? 0) > 1
         : token.length > 2 && token !== 'redacted' && (isText || (counts.get(token) ?? 0) > 2);
-    return (text.match(/\w+/g) ?? []).filter(isWord).slice(0, WORDS);
+    const words = (text.match(/\w+/g) ?? []).filter(isWord).slice(0, WORDS);
+    return words
+      .slice(0, words.findIndex((word) => BEFORE_SECRET.test(word)) + 1 || WORDS)
+      .map((word) => (/\d/.test(word) ? word.slice(0, HASH_SHOWN) : word));
   };
   const nameOf = (one: Heard): string =>
     routeOf(one) ??
@@ -220,7 +229,10 @@ function kindsOf(
     if (words.length === 0)
       return { ...named({ bytes: first.bytes }), isRare: !isHandshake && own.length < SIZE_HEARD_MIN };
     if (words.some((_, i) => isKind(words.slice(0, i)) && isKind(words.slice(i, i + 1), true))) return [];
-    const [plain, strict] = [words.join('.*'), words.map((word) => `\\b${word}\\b`).join('.*')];
+    const [plain, strict] = [
+      words.join('.*'),
+      words.map((word) => `\\b${word}${word.length === HASH_SHOWN ? '' : '\\b'}`).join('.*'),
+    ];
     const isExact = messages.every(
       ({ text }) => RegExp(plain, 's').test(text) === RegExp(strict, 's').test(text),
     );

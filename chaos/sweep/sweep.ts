@@ -116,19 +116,20 @@ export class Sweep {
     if (this.#state.findings.length > 0) return 'fail';
     if (this.errors.length >= ERRORS_MAX) return 'error';
     const held = this.trials.filter((trial) => this.#state.outcomes[keyOf(trial)] === 'held').length;
-    return this.#left.length === 0 && 2 * held >= Math.max(1, this.trials.length) ? 'pass' : 'inconclusive';
+    return this.left.length === 0 && 2 * held >= Math.max(1, this.trials.length) ? 'pass' : 'inconclusive';
   }
 
   async run(): Promise<void> {
     const { play, save, now, budgetMs, failFast, progress } = this.#options;
     const { outcomes, findings, seed } = this.#state;
+    const known = findings.length;
     const pace = { ms: 0, trials: 0 };
     for (
       let size = BATCH.max / 2;
-      this.#left.length > 0 && now() < budgetMs && this.errors.length < ERRORS_MAX;
+      this.left.length > 0 && now() < budgetMs && this.errors.length < ERRORS_MAX;
     ) {
-      if (failFast && findings.length > 0) return;
-      const batch = this.#left.slice(0, size);
+      if (failFast && findings.length > known) return;
+      const batch = this.left.slice(0, size);
       const startedAt = now();
       const played = await play(batch, seed);
       pace.ms += now() - startedAt;
@@ -146,13 +147,14 @@ export class Sweep {
       if (hasFailed) await this.#examine(batch.slice(0, played.outcomes.length), played);
       save();
       size = hasFailed ? Math.max(BATCH.min, played.blamed) : Math.min(BATCH.max, 2 * size);
-      const [left, { length }] = [this.#left.length, this.trials];
+      const [left, { length }] = [this.left.length, this.trials];
       const seconds = Math.round((pace.ms * left) / pace.trials / 1_000);
       progress(`${length - left} of ${length} trials, ${findings.length} findings; about ${seconds} s left`);
     }
   }
 
-  get #left(): readonly Trial[] {
+  /** the trials without an outcome */
+  get left(): readonly Trial[] {
     return this.trials.filter((trial) => !Object.hasOwn(this.#state.outcomes, keyOf(trial)));
   }
 
@@ -230,9 +232,12 @@ export class Sweep {
     const [first] = others;
     if (first === undefined || new Set(steps.map(keyOf)).size > 1) return null;
     for (let run = 1; run <= repeats; run += 1) {
-      progress(`for contrast, ${run} of ${repeats}: ${inWords(others)}`);
       const { failed, outcomes } = await play(others, seed);
-      if (failed.length > 0 || !outcomes.includes('held')) return null;
+      const holds = failed.length === 0 && outcomes.includes('held');
+      progress(
+        `for contrast, ${run} of ${repeats}: ${inWords(others)}: ${holds ? 'holds' : 'does not hold'}`,
+      );
+      if (!holds) return null;
     }
     return { failed: 0, of: repeats, says: WAYS[first.way].says };
   }

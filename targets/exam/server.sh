@@ -11,7 +11,8 @@ case $1 in
   memcached) exec memcached -p 5000 -l 0.0.0.0 ;;
   nats-server) PATH=$PATH:/usr/sbin; exec nats-server -p 5000 ;;
   mariadb-server)
-    [ -e my/exam ] || { mariadb-install-db --no-defaults --datadir=/data/my --innodb-log-file-size=8M && mkdir my/exam; }
+    [ -e my/exam ] ||
+      { mariadb-install-db --no-defaults --datadir=/data/my --innodb-log-file-size=8M && mkdir my/exam; }
     exec /usr/sbin/mariadbd --no-defaults --datadir=/data/my --innodb-log-file-size=8M --port=5000 \
       --socket=/tmp/my.sock --skip-grant-tables --skip-name-resolve
     ;;

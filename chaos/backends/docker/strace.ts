@@ -58,7 +58,8 @@ export function callsIn(trace: string): readonly FileCall[] {
   return [...new Map(found).values()];
 }
 
+/** The node's own failed calls read like `= -1 EACCES (Permission denied)`. */
 function allowed(output: string): string {
-  if (!/Operation not permitted|Permission denied/.test(output) || /^hit$/m.test(output)) return output;
+  if (!/: (Operation not permitted|Permission denied)/.test(output) || /^hit$/m.test(output)) return output;
   throw new FaultError('ptrace is not allowed here');
 }
