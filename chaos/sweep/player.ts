@@ -16,6 +16,7 @@ import { SharedCluster } from '../core/run/shared-cluster.ts';
 import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
 import { errorMessage } from '../core/util/error-message.ts';
+import { Duration } from '../core/util/files.ts';
 import { poll } from '../core/util/poll.ts';
 import { REDACTED } from '../core/util/secrets.ts';
 import { byWeight } from '../explore/examiner.ts';
@@ -102,20 +103,21 @@ export class Player {
     return { points: [...points, ...servicePoints(layout), ...onFiles], slowestMs, notes };
   }
 
-  /** Each step waits for the recovery from the one before. @param goesOn asked before each step but the first */
+  /** Each step waits for the recovery and the calls of the one before. @param goesOn asked before each step but the first */
   async play(given: readonly FileStep[], frame: Frame, seed: number, goesOn: () => boolean): Promise<Played> {
     const outcomes: Played['outcomes'][number][] = [];
     /** by step: when the project had recovered from it */
     const ends: number[] = [];
     const steps = given.map((step, i) => ({ ...step, after: i === 0 ? CALM_MS : 0 }));
     const { results, directory } = await this.#run(steps, frame, seed, async (nemesis, planned) => {
-      let [hasDeath, saidAt] = [false, 0];
+      let [hasDeath, hasHung, saidAt] = [false, false, 0];
+      const untilEnded = watchCalls(nemesis.lab, Duration.parse(frame.claims?.['calls-end']));
       nemesis.lab.history.listen((op) => {
         hasDeath ||= LAB.died.is(op) && op.value.isExcused !== true;
         if (FAULT.is(op) && op.value.phase === 'unproven') outcomes[op.value.id] = 'not reached';
       });
       for (const step of planned) {
-        if (hasDeath || (step.id > 0 && !goesOn())) break;
+        if (hasDeath || hasHung || (step.id > 0 && !goesOn())) break;
         if (nemesis.lab.history.now() > saidAt + QUIET_MS) {
           saidAt = nemesis.lab.history.now();
           this.#options.progress(`trial ${step.id + 1} of ${planned.length} in this run`);
@@ -123,6 +125,7 @@ export class Player {
         const isSupported = nemesis.whyNot([step]) === null;
         outcomes.push(isSupported ? 'held' : 'unsupported');
         if (isSupported) await play(nemesis, [step]);
+        hasHung = !(await untilEnded());
         ends.push(nemesis.lab.history.now());
       }
     });
@@ -186,6 +189,28 @@ function isDecided({ checks, aborts, verdict }: Results): boolean {
   const isOpen = ({ checker, verdict: own }: Results['checks'][number]): boolean =>
     own === 'unknown' && checker !== 'graceful-stop';
   return ['pass', 'inconclusive'].includes(verdict) && aborts.length === 0 && !checks.some(isOpen);
+}
+
+/**
+ * A later fault could end a call that hangs, and so hide it. @returns a function that waits for the calls that a
+ * successful one has overtaken, and says whether they have ended in time
+ */
+function watchCalls({ history, signal }: Lab, limitMs: number): () => Promise<boolean> {
+  /** by client: when its open call began */
+  const open = new Map<number, number>();
+  let lastOkAt = 0;
+  history.listen(({ process, type, time }) => {
+    if (typeof process !== 'number') return;
+    if (type === 'ok') lastOkAt = Math.max(lastOkAt, open.get(process) ?? 0);
+    if (type === 'invoke') open.set(process, time);
+    else open.delete(process);
+  });
+  return async () => {
+    const before = lastOkAt;
+    const haveEnded = async (): Promise<true | null> =>
+      [...open.values()].every((at) => at >= before) || null;
+    return (await poll(haveEnded, { everyMs: 10, budgetMs: limitMs, signal })) !== null;
+  };
 }
 
 /** Notes all requests until each kind of call has been made in full. @returns the time of the longest call, in ms */
