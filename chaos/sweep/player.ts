@@ -108,9 +108,10 @@ export class Player {
     const outcomes: Played['outcomes'][number][] = [];
     /** by step: when the project had recovered from it */
     const ends: number[] = [];
+    let hasHung = false;
     const steps = given.map((step, i) => ({ ...step, after: i === 0 ? CALM_MS : 0 }));
     const { results, directory } = await this.#run(steps, frame, seed, async (nemesis, planned) => {
-      let [hasDeath, hasHung, saidAt] = [false, false, 0];
+      let [hasDeath, saidAt] = [false, 0];
       const untilEnded = watchCalls(nemesis.lab, Duration.parse(frame.claims?.['calls-end']));
       nemesis.lab.history.listen((op) => {
         hasDeath ||= LAB.died.is(op) && op.value.isExcused !== true;
@@ -130,7 +131,10 @@ export class Player {
       }
     });
     const failed = byWeight(failedIn(results));
-    const violations = results.checks.flatMap((check) => check.violations);
+    // A call that hangs may have begun before the fault that stranded it, which was the last one.
+    const violations = results.checks.flatMap((check) =>
+      hasHung && check.checker === 'calls-end' ? [] : check.violations,
+    );
     const firstAt = Math.min(...violations.map(({ at }) => at ?? Infinity));
     const worst = results.checks.find(({ checker }) => checker === failed[0]);
     const errors = (results.diagnosis?.nodes ?? []).flatMap(({ node, firstError: one }) =>

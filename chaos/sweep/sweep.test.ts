@@ -33,6 +33,17 @@ it('shrinks damage that builds up to the repetitions that it needs', async () =>
   expect(state.findings.map(({ steps }) => inWords(steps))).toEqual(['[e] it is lost, 5 times']);
 });
 
+it('makes a failure reliable that comes by chance, also if it shows only in the next trial', async () => {
+  // The harm of b shows in the next trial, or by chance: twice at the start of a project, which the shrinker sees.
+  let chances = 2;
+  const late: Model = (since) =>
+    since.at(-2) === 'lose-answer b' || (since.join() === 'lose-answer b' && (chances -= 1) >= 0)
+      ? 'stays-up'
+      : null;
+  const { lines } = await swept(late, { failFast: true });
+  expect(lines.join('\n')).toMatch(/^stays-up fails 5 of 5 times: \[b\] its answer is lost, 3 times/m);
+});
+
 it('shrinks a failure that needs two different trials', async () => {
   const both: Model = (since) =>
     since.includes('lose-answer b') && since.at(-1) === 'lose d' ? 'stays-up' : null;

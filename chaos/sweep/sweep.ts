@@ -197,27 +197,36 @@ export class Sweep {
     return best;
   }
 
-  /** The suspect alone; several times in a row, for damage that builds up or comes by chance; or with its whole run. */
+  /** The suspect alone, and several times in a row. If that does no harm, the fewest trials of its run that do. */
   async *#candidates(found: Broken, suspect: Trial): AsyncGenerator<Broken> {
-    const inARow = (times: number): readonly Trial[] => Array.from({ length: times }, () => suspect);
-    const failing = async (steps: readonly Trial[]): Promise<Broken | null> => {
-      const attempt = await this.#playFresh(steps, found.seed);
-      const [checker] = attempt.failed;
-      const outcome = checker === undefined ? 'no' : `breaks ${checker}`;
-      this.#options.progress(`on a fresh project: ${inWords(steps).slice(0, 200)}: ${outcome}`);
-      return checker === undefined ? null : { ...found, checker, attempt, steps };
-    };
-    const alone = await failing([suspect]);
+    const alone = await this.#failing(found, [suspect]);
     if (alone !== null) yield alone;
-    const many = await failing(inARow(TIMES_MAX));
-    if (many !== null) {
-      const needed = Math.max(TIMES_MIN, many.attempt.blamed + 1);
-      if (needed < TIMES_MAX) yield { ...many, steps: inARow(needed) };
-      yield many;
-    }
-    const whole =
-      alone === null && many === null && found.steps.length > 1 ? await failing(found.steps) : null;
-    if (whole !== null) yield await this.#examiner.shrink(whole);
+    const failsInARow = yield* this.#inARow(found, suspect);
+    if (alone !== null || failsInARow || found.steps.length === 1) return;
+    const whole = await this.#failing(found, found.steps);
+    if (whole === null) return;
+    const fewest = await this.#examiner.shrink(whole);
+    yield fewest;
+    if (fewest.steps.length === 1) yield* this.#inARow(found, fewest.steps[0] as Trial);
+  }
+
+  /** For damage that builds up, or comes by chance. @returns whether there is any */
+  async *#inARow(found: Broken, trial: Trial): AsyncGenerator<Broken, boolean> {
+    const times = (length: number): readonly Trial[] => Array.from({ length }, () => trial);
+    const many = await this.#failing(found, times(TIMES_MAX));
+    if (many === null) return false;
+    const needed = Math.max(TIMES_MIN, many.attempt.blamed + 1);
+    if (needed < TIMES_MAX) yield { ...many, steps: times(needed) };
+    yield many;
+    return true;
+  }
+
+  async #failing(found: Broken, steps: readonly Trial[]): Promise<Broken | null> {
+    const attempt = await this.#playFresh(steps, found.seed);
+    const [checker] = attempt.failed;
+    const outcome = checker === undefined ? 'no' : `breaks ${checker}`;
+    this.#options.progress(`on a fresh project: ${inWords(steps).slice(0, 200)}: ${outcome}`);
+    return checker === undefined ? null : { ...found, checker, attempt, steps };
   }
 
   async #playFresh(trials: readonly Trial[], seed: number): Promise<Played> {
