@@ -103,7 +103,7 @@ export class Player {
     return { points: [...points, ...servicePoints(layout), ...onFiles], slowestMs, notes };
   }
 
-  /** Each step waits for the recovery and the calls of the one before. @param goesOn asked before each step but the first */
+  /** Each step waits for the recovery and the calls of the one before. @param goesOn asked between the steps */
   async play(given: readonly FileStep[], frame: Frame, seed: number, goesOn: () => boolean): Promise<Played> {
     const outcomes: Played['outcomes'][number][] = [];
     /** by step: when the project had recovered from it */

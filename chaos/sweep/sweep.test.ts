@@ -34,13 +34,12 @@ it('shrinks damage that builds up to the repetitions that it needs', async () =>
 });
 
 it('makes a failure reliable that comes by chance, also if it shows only in the next trial', async () => {
-  // The harm of b shows in the next trial, or by chance: twice at the start of a project, which the shrinker sees.
-  let chances = 2;
+  // The harm of b shows in the next trial. On its own it fails only by chance, which ends after the shrinking.
+  let isLucky = true;
+  const progress = (line: string): void => void (isLucky &&= !line.startsWith('repeat'));
   const late: Model = (since) =>
-    since.at(-2) === 'lose-answer b' || (since.join() === 'lose-answer b' && (chances -= 1) >= 0)
-      ? 'stays-up'
-      : null;
-  const { lines } = await swept(late, { failFast: true });
+    since.at(-2) === 'lose-answer b' || (isLucky && since.join() === 'lose-answer b') ? 'stays-up' : null;
+  const { lines } = await swept(late, { failFast: true, progress });
   expect(lines.join('\n')).toMatch(/^stays-up fails 5 of 5 times: \[b\] its answer is lost, 3 times/m);
 });
 
