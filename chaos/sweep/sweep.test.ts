@@ -26,6 +26,17 @@ it('confirms a finding alone, sets it against the most similar fault, and groups
   expect(lines.at(-1)).toBe('7 of 10 points held; trials: 43 held, 2 broke, 5 not reached');
 });
 
+it('lets a reliable failure stand for an earlier one that came by chance', async () => {
+  let steps = 0;
+  const { lines } = await swept((since) =>
+    (steps += 1) === 1 || since.at(-1) === 'half c' ? 'stays-up' : null,
+  );
+  expect(lines.filter((line) => /fails|alike/.test(line))).toEqual([
+    expect.stringMatching(/^stays-up fails 5 of 5 times: \[c\] half its answer/),
+    '  1 more trials failed alike, such as lose-answer a',
+  ]);
+});
+
 it('shrinks damage that builds up to the repetitions that it needs', async () => {
   const leak: Model = (since) =>
     since.filter((key) => /^lose [a-f]/.test(key)).length >= 5 ? 'recovery' : null;

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { Verdict } from '../core/verdict.ts';
-import { Examiner, OF_TIME, shareOf } from '../explore/examiner.ts';
+import { Examiner, OF_TIME, RELIABLE_SHARE, shareOf } from '../explore/examiner.ts';
 import type { Failure, Judged } from '../explore/examiner.ts';
 import { contrastOf, inWords, keyOf, Point, trialsOf, WAYS } from './points.ts';
 import type { Trial } from './points.ts';
@@ -91,6 +91,8 @@ const BATCH = { min: 4, max: 32 };
 const TIMES_MAX = 12;
 /** If it then breaks a claim at once, that was chance. */
 const TIMES_MIN = 3;
+/** So many trials that fail like an unreliable finding are examined too. */
+const RETRIES_MAX = 2;
 const ERRORS_MAX = 3;
 /** A busy machine can break these. */
 const MAY_BE_NOISE = [...OF_TIME, 'calls-end', 'all-processed', 'latency', 'latency-p99', 'error-rate'];
@@ -122,13 +124,13 @@ export class Sweep {
   async run(): Promise<void> {
     const { play, save, now, budgetMs, failFast, progress } = this.#options;
     const { outcomes, findings, seed } = this.#state;
-    const known = findings.length;
+    const inherited = findings.length;
     const pace = { ms: 0, trials: 0 };
     for (
       let size = BATCH.max / 2;
       this.left.length > 0 && now() < budgetMs && this.errors.length < ERRORS_MAX;
     ) {
-      if (failFast && findings.length > known) return;
+      if (failFast && findings.length > inherited) return;
       const batch = this.left.slice(0, size);
       const startedAt = now();
       const played = await play(batch, seed);
@@ -163,8 +165,10 @@ export class Sweep {
     const suspect = batch[played.blamed] as Trial;
     const [checker = ''] = played.failed;
     const causeOf = ({ symptom }: Played): string => `${suspect.point.victim} ${symptom}`;
-    const known = findings.find(({ cause }) => cause === causeOf(played));
-    if (known !== undefined) {
+    const knownFor = (one: Played): Finding | undefined =>
+      findings.find(({ cause }) => cause === causeOf(one));
+    const known = knownFor(played);
+    if (known !== undefined && (shareOf(known) >= RELIABLE_SHARE || known.alike.length >= RETRIES_MAX)) {
       known.alike.push(keyOf(suspect));
       return void (outcomes[keyOf(suspect)] = 'broke');
     }
@@ -174,16 +178,25 @@ export class Sweep {
     const seed = (this.#state.seed + findings.length) % 2 ** 32;
     const found = { checker, steps: batch, seed, attempt: played, repeated: { failed: 0, of: 1 } };
     const confirmed = await this.#confirm(found, suspect);
-    if (confirmed === null && MAY_BE_NOISE.includes(checker)) {
+    const isNoise = confirmed === null && known === undefined && MAY_BE_NOISE.includes(checker);
+    if (isNoise || (confirmed?.checker ?? checker) !== checker)
       notes.push(`${checker} broke once at ${inWords([suspect])}, and never again; see ${played.report}`);
-      return void (outcomes[keyOf(suspect)] = 'held');
-    }
-    const { attempt, ...failure } = confirmed ?? found;
+    if (isNoise) return void (outcomes[keyOf(suspect)] = 'held');
+    const { attempt, ...failure } = confirmed ?? { ...found, steps: batch.slice(0, played.blamed + 1) };
     const { reasons, logged, report } = attempt;
     for (const trial of confirmed?.steps ?? [suspect]) outcomes[keyOf(trial)] = 'broke';
-    const finding = { ...failure, cause: causeOf(played), alike: [], reasons, logged, report, foundAtMs };
-    const index = findings.push({ ...finding, contrast: null }) - 1;
-    if (confirmed !== null) findings[index] = { ...finding, contrast: await this.#contrast(confirmed) };
+    const own = { ...failure, cause: causeOf(attempt), reasons, logged, report, foundAtMs, contrast: null };
+    // Of two failures with one cause, the more reliable one stands for both.
+    const earlier = knownFor(attempt);
+    const finding: Finding = earlier ?? { ...own, alike: [] };
+    if (earlier === undefined) findings.push(finding);
+    else if (shareOf(own) <= shareOf(earlier)) return void earlier.alike.push(keyOf(suspect));
+    else
+      Object.assign(earlier, own, {
+        seed: earlier.seed,
+        alike: [...earlier.alike, keyOf(earlier.steps.at(-1) as Trial)],
+      });
+    if (confirmed !== null) finding.contrast = await this.#contrast(confirmed);
   }
 
   /** @returns the first candidate that always fails, or else the most reliable one; null: none has failed again */
