@@ -31,7 +31,7 @@ class StaysUp implements Checking {
       Map.groupBy(this.#excused, String),
       ([node, { length }]) => `${node} ${length} ×`,
     );
-    const detail = `${this.#deaths.length === 0 ? 'no' : 'a'} node ended without the lab`;
+    const detail = `${this.#deaths.length === 0 ? 'no' : 'a'} node ended by itself`;
     if (counts.length === 0) return judged(this.#deaths, detail);
     return judged(this.#deaths, `ended by itself, which may-restart excuses: ${counts.join(', ')}`, {
       excused: this.#excused.length,
