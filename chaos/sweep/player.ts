@@ -24,6 +24,7 @@ import { scenarioText } from '../explore/written.ts';
 import type { FileStep, Frame } from '../explore/written.ts';
 import { runAndReport } from '../report/write.ts';
 import { OF_DATA } from '../workloads/adapter/index.ts';
+import { isCustom } from '../workloads/custom/history.ts';
 import { messagePoints, servicePoints, syscallPoints } from './points.ts';
 import type { Heard, Point } from './points.ts';
 import type { Played, State } from './sweep.ts';
@@ -70,16 +71,17 @@ export class Player {
   async record(frame: Frame, seed: number): Promise<Pick<State, 'points' | 'slowestMs' | 'notes'>> {
     const layout = this.#target.layout(this.#options.nodes);
     const [heard, onFiles, notes] = [[] as Heard[], [] as Point[], [] as string[]];
-    let slowestMs = 0;
+    let [slowestMs, isCustomOnly] = [0, false];
     const clean = await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => {
       this.#options.progress('recording a clean run');
-      slowestMs = await listen(lab, heard, false);
+      ({ slowestMs, isCustomOnly } = await listen(lab, heard, false));
       const trace = async ({ victim }: Point): Promise<readonly Point[]> => {
         const { syscalls } = lab.cluster.nodes.find(({ name }) => name === victim) ?? {};
         const calls = await syscalls?.record(RECORD_MS + slowestMs).catch((error: unknown) => {
           notes.push(`the system calls of ${victim} are not swept: ${errorMessage(error)}`);
         });
-        const shown = (file: string): string => lab.secrets.redact(file).replaceAll(REDACTED, '*');
+        const shown = (file: string): string =>
+          file.replaceAll(/[^/]+/g, (name) => lab.secrets.redact(name).replaceAll(REDACTED, '*'));
         return syscallPoints(
           victim,
           (calls ?? []).map(({ call, file }) => ({ call, file: shown(file) })),
@@ -92,9 +94,10 @@ export class Player {
       throw new NotSteadyError(
         [`the run without a fault is no pass (${verdict})`, ...reasons.slice(0, 5)].join('\n'),
       );
-    if (heard.length + onFiles.length === 0)
+    // The lab's own clients surely use the project, but may bypass its proxies.
+    if (isCustomOnly && heard.length + onFiles.length === 0)
       throw new NotSteadyError('the workload caused no message and no write, so faults would prove nothing');
-    if (heard.every(({ from }) => layout.nodes.includes(from)))
+    if (isCustomOnly && heard.every(({ from }) => layout.nodes.includes(from)))
       notes.push('the lab has heard no message of the workload; check that it uses this copy of the project');
     // If this breaks the project, so will the trials of its handshakes.
     await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => void (await listen(lab, heard, true)));
@@ -217,12 +220,12 @@ function watchCalls({ history, signal }: Lab, limitMs: number): () => Promise<bo
   };
 }
 
-/** Notes all requests until each kind of call has been made in full. @returns the time of the longest call, in ms */
+/** Notes all requests until each kind of call has been made in full. @returns what it saw of the calls */
 async function listen(
   { cluster, history, secrets, signal }: Lab,
   heard: Heard[],
   isFresh: boolean,
-): Promise<number> {
+): Promise<{ slowestMs: number; isCustomOnly: boolean }> {
   const limit = heard.length + HEARD_MAX;
   const conditionOf: ConditionOf = (link) => ({
     fresh: isFresh,
@@ -235,12 +238,13 @@ async function listen(
   const fault = cluster.network?.link?.({ kind: 'link', means: 'recording' }, conditionOf);
   await fault?.inject();
   const [calls, begun, ended] = [new Calls(), new Set<string>(), new Set<string>()];
-  const [startedAt, seen] = [history.now(), { slowestMs: 0 }];
+  const [startedAt, seen] = [history.now(), { slowestMs: 0, isCustomOnly: true }];
   history.listen((op) => {
     const call = calls.add(op);
     if (op.type === 'invoke') begun.add(op.f);
     if (call === null) return;
     ended.add(call.f);
+    seen.isCustomOnly &&= isCustom(call);
     seen.slowestMs = Math.max(seen.slowestMs, call.endedAt - call.invokedAt);
   });
   const isDone = async (): Promise<true | null> =>
@@ -248,5 +252,5 @@ async function listen(
     null;
   await poll(isDone, { everyMs: 100, budgetMs: isFresh ? RECORD_MS : RECORD_MS_MAX, signal });
   await fault?.lift();
-  return Math.round(seen.slowestMs);
+  return { ...seen, slowestMs: Math.round(seen.slowestMs) };
 }
