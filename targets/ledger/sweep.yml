@@ -1,4 +1,4 @@
-# Our own ledger, treated like any other target: `npm run chaos -- sweep --target targets/ledger/target.yml`.
+# Our own ledger. It has no gate here: `npm run chaos -- sweep --target targets/ledger/sweep.yml`.
 name: ledger
 compose: [../../docker-compose.yml, ../../compose/ledger.yml]
 services:
