@@ -203,19 +203,16 @@ function isDecided({ checks, aborts, verdict }: Results): boolean {
  * successful one has overtaken, and says whether they have ended in time
  */
 function watchCalls({ history, signal }: Lab, limitMs: number): () => Promise<boolean> {
-  /** by client: when its open call began */
-  const open = new Map<number, number>();
+  const calls = new Calls();
   let lastOkAt = 0;
-  history.listen(({ process, type, time }) => {
-    if (typeof process !== 'number') return;
-    if (type === 'ok') lastOkAt = Math.max(lastOkAt, open.get(process) ?? 0);
-    if (type === 'invoke') open.set(process, time);
-    else open.delete(process);
+  history.listen((op) => {
+    const call = calls.add(op);
+    if (call?.outcome === 'ok') lastOkAt = Math.max(lastOkAt, call.invokedAt);
   });
   return async () => {
     const before = lastOkAt;
     const haveEnded = async (): Promise<true | null> =>
-      [...open.values()].every((at) => at >= before) || null;
+      calls.open.every(({ invokedAt }) => invokedAt >= before) || null;
     return (await poll(haveEnded, { everyMs: 10, budgetMs: limitMs, signal })) !== null;
   };
 }

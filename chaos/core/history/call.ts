@@ -25,6 +25,11 @@ export interface Call<Input = unknown, Output = unknown, Ending extends Outcome 
 export class Calls {
   readonly #open = new Map<number, Call>();
 
+  /** the calls without a completion so far */
+  get open(): readonly Call[] {
+    return [...this.#open.values()];
+  }
+
   /** @returns the call that this operation completes. @throws HistoryUnreadableError if a process has two open */
   add({ process, type, f, value, time, node = '', error }: Op): Call | null {
     if (typeof process !== 'number') return null;
@@ -42,7 +47,7 @@ export class Calls {
 
   /** Ends the calls that are still open. Their outcome is `info`. */
   close(): readonly Call[] {
-    const unended = [...this.#open.values()];
+    const unended = this.open;
     this.#open.clear();
     return unended;
   }
