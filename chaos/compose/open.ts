@@ -36,6 +36,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
     properties: [...Object.keys(claimsOf(schema)), 'stays-up'],
     gate,
     scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
+    stated: Object.keys(description.claims),
     hasCommand: description.command !== undefined,
     builderOf: (nodes) => {
       const { services, servers } = schema.layout(nodes);

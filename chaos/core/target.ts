@@ -26,6 +26,8 @@ export interface Target extends TargetSchema, TargetTexts {
   strictRounds?(scenario: Scenario, backend: LabBackend): number;
   /** The code that names it in a test that `explore` writes, such as `Lab.target('t.yml')`. null: no test. */
   builderOf?(nodes: number | null, backend: LabBackend): string | null;
+  /** the claims that its file states, without the defaults of its workloads */
+  readonly stated?: readonly string[];
   /** a command of the user's is among its workloads, and may run the tests that the lab writes */
   readonly hasCommand?: boolean;
   /** A scenario from the text of a file. @param about `file`: its name in messages. @throws BadFileError */

@@ -6,7 +6,6 @@ import type { SweepChoices, Swept } from '../api/types.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { NotSteadyError } from '../core/lab.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
-import { defaultsOf } from '../core/scenario/file.ts';
 import type { Target } from '../core/target.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
@@ -161,14 +160,18 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
   };
 }
 
-/** @param slowestMs of a call; null: not known yet */
-function frameOf(target: Target, { nodes, frame = {} }: SweepOptions, slowestMs: number | null): Frame {
+/** The claims of a sweep's runs. @param slowestMs of a call; null: not known yet */
+export function frameOf(
+  target: Target,
+  { nodes, frame = {} }: Pick<SweepOptions, 'nodes' | 'frame'>,
+  slowestMs: number | null,
+): Frame {
   const { claims } = framed(target, frame, { file: 'sweep', nodes });
   const except = Object.fromEntries(Object.entries(EXCEPT).filter(([claim]) => claim in claims));
   if (slowestMs === null) return { ...frame, except };
-  const defaults = defaultsOf(target).claims;
+  const stated = [...(target.stated ?? []), ...Object.keys(frame.claims ?? {})];
   const limit = (claim: string, guessMs: number): string => {
-    const claimedMs = claims[claim] === defaults?.[claim] ? null : budgetOf(claims, claim);
+    const claimedMs = stated.includes(claim) ? budgetOf(claims, claim) : null;
     return `${Math.ceil(Math.min(LIMIT_MS_MAX, (claimedMs ?? guessMs) + 3 * slowestMs) / 1_000)}s`;
   };
   const own = { recovery: limit('recovery', RECOVERY_MS), 'calls-end': limit('calls-end', CALL_MS) };

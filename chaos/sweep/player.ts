@@ -202,7 +202,10 @@ function isDecided({ checks, aborts, verdict }: Results): boolean {
  * A later fault could end a call that hangs, and so hide it. @returns a function that waits for the calls that a
  * successful one has overtaken, and says whether they have ended in time
  */
-function watchCalls({ history, signal }: Lab, limitMs: number): () => Promise<boolean> {
+export function watchCalls(
+  { history, signal }: Pick<Lab, 'history' | 'signal'>,
+  limitMs: number,
+): () => Promise<boolean> {
   const calls = new Calls();
   let lastOkAt = 0;
   history.listen((op) => {
