@@ -31,6 +31,8 @@ export const OF_TIME = ['recovery', 'limits', 'availability', 'carried', 'mode-h
 /** The checkers that are not about data, the most telling first. */
 export const OF_LIVENESS = ['stays-up', ...OF_TIME];
 export const RELIABLE_SHARE = 0.8;
+/** Characters of the steps in a line of progress. */
+const SHOWN_MAX = 300;
 
 export class Examiner<Step, Attempt extends Judged> {
   readonly #options: ExaminerOptions<Step, Attempt>;
@@ -69,12 +71,19 @@ export class Examiner<Step, Attempt extends Judged> {
   }
 
   /** @returns null unless the same checker fails */
-  async failing({ steps, seed, checker }: Failure<Step, Attempt>, phase: string): Promise<Attempt | null> {
+  async failing(failure: Failure<Step, Attempt>, phase: string): Promise<Attempt | null> {
+    const attempt = await this.play(failure, phase);
+    return attempt.failed.includes(failure.checker) ? attempt : null;
+  }
+
+  /** Plays the steps once, and says what breaks. */
+  async play({ steps, seed }: Failure<Step, Attempt>, phase: string): Promise<Attempt> {
     const { inWords, progress } = this.#options;
     const attempt = await this.#options.attempt(steps, seed);
-    const isSame = attempt.failed.includes(checker);
-    progress(`${phase}: ${inWords(steps)}: ${isSame ? `breaks ${checker}` : `no (${attempt.verdict})`}`);
-    return isSame ? attempt : null;
+    const { failed, verdict } = attempt;
+    const outcome = failed.length > 0 ? `breaks ${failed.join(', ')}` : `no (${verdict})`;
+    progress(`${phase}: ${inWords(steps).slice(0, SHOWN_MAX)}: ${outcome}`);
+    return attempt;
   }
 }
 

@@ -62,7 +62,7 @@ it('shrinks a failure that needs two different trials', async () => {
 });
 
 it.each([
-  ['recovery', 'pass', /^recovery broke once at \[c\]/m],
+  ['recovery', 'pass', /^recovery broke at \[c\]/m],
   ['no-lost-items', 'fail', /^no-lost-items fails 0 of 1 times/m],
 ])('reports a break of %s that never comes again, with the verdict %s', async (checker, verdict, said) => {
   let steps = 0;

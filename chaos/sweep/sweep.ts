@@ -164,10 +164,7 @@ export class Sweep {
     const { outcomes, findings, notes } = this.#state;
     const suspect = batch[played.blamed] as Trial;
     const [checker = ''] = played.failed;
-    const causeOf = ({ symptom }: Played): string => `${suspect.point.victim} ${symptom}`;
-    const knownFor = (one: Played): Finding | undefined =>
-      findings.find(({ cause }) => cause === causeOf(one));
-    const known = knownFor(played);
+    const known = findings.find(({ cause }) => cause === causeOf(suspect, played));
     if (known !== undefined && (shareOf(known) >= RELIABLE_SHARE || known.alike.length >= RETRIES_MAX)) {
       known.alike.push(keyOf(suspect));
       return void (outcomes[keyOf(suspect)] = 'broke');
@@ -180,23 +177,33 @@ export class Sweep {
     const confirmed = await this.#confirm(found, suspect);
     const isNoise = confirmed === null && known === undefined && MAY_BE_NOISE.includes(checker);
     if (isNoise || (confirmed?.checker ?? checker) !== checker)
-      notes.push(`${checker} broke once at ${inWords([suspect])}, and never again; see ${played.report}`);
+      notes.push(
+        `${checker} broke at ${inWords([suspect])}, but not on a fresh project; see ${played.report}`,
+      );
     if (isNoise) return void (outcomes[keyOf(suspect)] = 'held');
     const { attempt, ...failure } = confirmed ?? { ...found, steps: batch.slice(0, played.blamed + 1) };
     const { reasons, logged, report } = attempt;
     for (const trial of confirmed?.steps ?? [suspect]) outcomes[keyOf(trial)] = 'broke';
-    const own = { ...failure, cause: causeOf(attempt), reasons, logged, report, foundAtMs, contrast: null };
-    // Of two failures with one cause, the more reliable one stands for both.
-    const earlier = knownFor(attempt);
-    const finding: Finding = earlier ?? { ...own, alike: [] };
-    if (earlier === undefined) findings.push(finding);
-    else if (shareOf(own) <= shareOf(earlier)) return void earlier.alike.push(keyOf(suspect));
-    else
-      Object.assign(earlier, own, {
-        seed: earlier.seed,
-        alike: [...earlier.alike, keyOf(earlier.steps.at(-1) as Trial)],
-      });
-    if (confirmed !== null) finding.contrast = await this.#contrast(confirmed);
+    const cause = causeOf(suspect, attempt);
+    const finding = { ...failure, cause, reasons, logged, report, foundAtMs, contrast: null, alike: [] };
+    const kept = this.#keep(finding, suspect);
+    if (kept !== null && confirmed !== null) kept.contrast = await this.#contrast(confirmed);
+  }
+
+  /** Of two findings with one cause, the more reliable one stands for both. @returns null if that is the earlier one */
+  #keep(finding: Finding, suspect: Trial): Finding | null {
+    const { findings } = this.#state;
+    const earlier = findings.find(({ cause }) => cause === finding.cause);
+    if (earlier === undefined) {
+      findings.push(finding);
+      return finding;
+    }
+    if (shareOf(finding) <= shareOf(earlier)) {
+      earlier.alike.push(keyOf(suspect));
+      return null;
+    }
+    const alike = [...earlier.alike, keyOf(earlier.steps.at(-1) as Trial)];
+    return Object.assign(earlier, finding, { seed: earlier.seed, alike });
   }
 
   /** @returns the first candidate that always fails, or else the most reliable one; null: none has failed again */
@@ -234,11 +241,10 @@ export class Sweep {
     return true;
   }
 
+  /** @returns null unless a claim breaks, which need not be the one that did at first */
   async #failing(found: Broken, steps: readonly Trial[]): Promise<Broken | null> {
-    const attempt = await this.#playFresh(steps, found.seed);
+    const attempt = await this.#examiner.play({ ...found, steps }, 'on a fresh project');
     const [checker] = attempt.failed;
-    const outcome = checker === undefined ? 'no' : `breaks ${checker}`;
-    this.#options.progress(`on a fresh project: ${inWords(steps).slice(0, 200)}: ${outcome}`);
     return checker === undefined ? null : { ...found, checker, attempt, steps };
   }
 
@@ -263,4 +269,8 @@ export class Sweep {
     }
     return { failed: 0, of: repeats, says: WAYS[first.way].says };
   }
+}
+
+function causeOf({ point }: Trial, { symptom }: Played): string {
+  return `${point.victim} ${symptom}`;
 }
