@@ -211,6 +211,25 @@ it.each([
   expect(await clients.whyNoOverwrite(store)).toBe(problem);
 });
 
+it.each([
+  ['takes updates', true, /^ok/],
+  ['refuses them', false, /^(fail ?){5}/],
+])('the first fault waits until it is known that a store %s', async (_what, takes, outcomes) => {
+  const seen = Array.from({ length: 30 }, async (_, seed) => {
+    const keys = new Set<string>();
+    const write: Adapter['write'] = async ({ key }) => (keys.has(key) ? takes : keys.add(key).has(key));
+    const node = { name: 'a', isUp: true } as Server;
+    const { clients, lines } = started({ read: async () => null, write }, [node], 1, seed);
+    await poll(async () => clients.whyNotServed() === null || null, { everyMs: 1, budgetMs: 20_000 });
+    const ended = lines.flatMap((op) =>
+      'f' in op && op.f === 'adapter.update' && op.type !== 'invoke' ? op.type : [],
+    );
+    await clients.stop();
+    return ended.join(' ');
+  });
+  for (const each of await Promise.all(seen)) expect(each).toMatch(outcomes);
+});
+
 describe('the final reads', () => {
   type Ending = (key: string, value: string | null, node: string) => string | null;
 

@@ -121,10 +121,17 @@ export class AdapterClients {
     });
   }
 
-  /** @returns null once a request has succeeded, and each node was asked often enough to know what it serves */
+  /**
+   * @returns null once a request has succeeded, each node was asked often enough to know what it serves, and a fault
+   * would have an update to lose, unless updates keep failing
+   */
   whyNotServed(): string | null {
-    const isKnown = this.#modules.servers.every(({ name }) => this.#early.get(name)?.length === KNOWN_AFTER);
-    return isKnown && this.#served !== undefined ? null : this.#lastError;
+    const { servers, target } = this.#modules;
+    const isKnown = servers.every(({ name }) => this.#early.get(name)?.length === KNOWN_AFTER);
+    if (!isKnown || this.#served === undefined) return this.#lastError;
+    const updates = this.#lastWrites.filter(({ f }) => f === 'update');
+    const isUpdated = updates.length >= KNOWN_AFTER || updates.some(({ outcome }) => outcome === 'ok');
+    return target.adapter === null || isUpdated ? null : 'no update was acknowledged';
   }
 
   /** Writes one key twice, outside the history. @returns null unless its first value stays; checkers judge the rest */
