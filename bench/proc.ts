@@ -1,13 +1,10 @@
 /** What Linux knows of a process. */
 import { readFileSync } from 'node:fs';
-
-/** USER_HZ is 100 on every Linux. */
-const MS_PER_TICK = 10;
+import { parseProcStat } from '../chaos/backends/proc-stat.ts';
 
 /** Processor time of all its threads. NaN where there is no /proc. */
 export function cpuMsOf(pid: number | undefined): number {
-  const fields = procFile(pid, 'stat').split(') ')[1]?.split(' ') ?? [];
-  return (Number(fields[11]) + Number(fields[12])) * MS_PER_TICK;
+  return parseProcStat(procFile(pid, 'stat')).usedMs;
 }
 
 /** NaN where there is no /proc. */

@@ -92,6 +92,7 @@ export { DIRECTORY_PREFIX, makeScratchDirectory, removeLabDirectory } from './ba
 export { writeRunFile } from './backends/processes/run-file.ts';
 export { TcpProxy, type ProxyCounts } from './backends/proxy/proxy.ts';
 export type { Condition as LinkCondition } from './core/link.ts';
+export { parseProcStat } from './backends/proc-stat.ts';
 export { Reaper } from './backends/reaper.ts';
 export { changeFiles } from './backends/state.ts';
 

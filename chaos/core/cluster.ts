@@ -175,7 +175,7 @@ export interface Syscalls {
 export interface Hogs {
   /** how many are still running */
   alive(): Promise<number>;
-  /** processor time in ms that they have used; in a container, that of the whole container */
+  /** processor time in ms that they have used */
   cpuMs(): Promise<number>;
   stop(): Promise<void>;
 }

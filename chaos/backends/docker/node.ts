@@ -26,6 +26,8 @@ import { Serial } from '../../core/util/serial.ts';
 import type { Disk } from '../disk.ts';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
+import { parseProcStat } from '../proc-stat.ts';
+import type { ProcStat } from '../proc-stat.ts';
 import { changeFiles } from '../state.ts';
 import { cloneContainer } from './clone.ts';
 import type { Changes } from './clone.ts';
@@ -369,10 +371,16 @@ export class ContainerNode implements RuledNode, ClusterNode {
       .split(/\s+/)
       .filter((pid) => /^\d+$/.test(pid))
       .join(' ');
-    const countAlive = `n=0; for p in ${pids}; do kill -0 $p 2>/dev/null && n=$((n+1)); done; echo $n`;
+    // The loop is a child of GNU's timeout, but replaces that of BusyBox.
+    const isHog = (pid: number): boolean => pids.split(' ').includes(String(pid));
+    const running = async (): Promise<readonly ProcStat[]> =>
+      (await this.inside('cat /proc/[0-9]*/stat 2>/dev/null; true'))
+        .split('\n')
+        .map(parseProcStat)
+        .filter(({ pid, parent, isZombie }) => !isZombie && (isHog(pid) || isHog(parent)));
     return {
-      alive: async () => Number(await this.inside(countAlive)),
-      cpuMs: () => this.cpuMs(),
+      alive: async () => (await running()).filter(({ pid }) => isHog(pid)).length,
+      cpuMs: async () => (await running()).reduce((sum, { usedMs }) => sum + usedMs, 0),
       stop: async () => void (await this.inside(`kill -TERM ${pids} 2>/dev/null; true`)),
     };
   }

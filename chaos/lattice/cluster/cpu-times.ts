@@ -4,6 +4,7 @@
  * @see https://docs.kernel.org/scheduler/sched-stats.html
  */
 import { readFileSync } from 'node:fs';
+import { parseProcStat } from '../../plugin.ts';
 
 /** Since the start of the process. */
 export interface CpuTimes {
@@ -34,11 +35,8 @@ export function localCpuTimes(pid: number): CpuTimes | null {
 
 /** @param text /proc/PID/stat, then /proc/PID/schedstat. @returns null if the kernel does not count */
 export function parseCpuTimes(text: string): CpuTimes | null {
-  // Skip the process name, which may contain spaces and brackets.
-  const fields = text.slice(text.lastIndexOf(')') + 2).trim();
-  const numbers = fields.split(/\s+/).map(Number);
-  const [user = 0, system = 0] = numbers.slice(11);
-  const [ranNs = 0, waitedNs = 0] = numbers.slice(-3);
+  const { pid, usedMs } = parseProcStat(text);
+  const [ranNs = 0, waitedNs = 0] = text.trim().split(/\s+/).slice(-3).map(Number);
   if (!(ranNs > 0)) return null;
-  return { pid: parseInt(text), ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6, usedMs: (user + system) * 10 };
+  return { pid, ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6, usedMs };
 }

@@ -9,7 +9,14 @@ import { promisify } from 'node:util';
 import { ask } from '../ask-node.ts';
 import { spawnBusy } from './busy.ts';
 import { isCrash } from '../crash.ts';
-import { changeFiles, endOfLog, HOG_SECONDS_MAX, NodeStartError, poll } from '../../../plugin.ts';
+import {
+  changeFiles,
+  endOfLog,
+  HOG_SECONDS_MAX,
+  NodeStartError,
+  parseProcStat,
+  poll,
+} from '../../../plugin.ts';
 import type {
   Answer,
   Death,
@@ -264,10 +271,6 @@ export function inherited(): NodeJS.ProcessEnv {
   );
 }
 
-/** user and system time of all threads; the kernel counts in hundredths of a second */
 async function processorMs(pid: number): Promise<number> {
-  const stat = await readFile(`/proc/${pid}/stat`, 'utf8');
-  // Skip the process name, which may contain spaces and brackets.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) * 10;
+  return parseProcStat(await readFile(`/proc/${pid}/stat`, 'utf8')).usedMs;
 }
