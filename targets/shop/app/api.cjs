@@ -6,7 +6,8 @@ const { bug, log, pool, redis } = require('./shared.cjs');
 
 const failFast = { ...redis, enableOfflineQueue: false, commandTimeout: 200 };
 const cache = new Redis(bug('cache-hang') ? redis : failFast).on('error', log('cache'));
-const queue = new Queue('ship', { connection: failFast }).on('error', log('queue'));
+// BullMQ asks for the version only once. If that times out, the queue never works.
+const queue = new Queue('ship', { connection: failFast, skipVersionCheck: true }).on('error', log('queue'));
 const enqueue = (id) =>
   queue.add('ship', { id }, { jobId: `o${id}`, removeOnComplete: true, removeOnFail: true });
 
