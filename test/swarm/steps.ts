@@ -197,6 +197,10 @@ async function killMachine(machine: Machine, stack: Stack): Promise<void> {
 async function bootMachine(machine: Machine, stack: Stack): Promise<void> {
   await machine.boot();
   await untilMachineIs('ready', machine, stack);
+  // Its agent can be back before its manager, which may get the next command.
+  await stack.until(`${machine.name} knows the leader`, () =>
+    machine.docker(['node', 'ls']).then(Boolean, () => false),
+  );
   stack.lost.delete(machine);
 }
 
