@@ -367,12 +367,9 @@ export class ContainerNode implements RuledNode, ClusterNode {
   async hog(count: number): Promise<Hogs> {
     const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
     const started = await this.inside(`for i in $(seq ${count}); do ${spin}; done`);
-    const pids = started
-      .split(/\s+/)
-      .filter((pid) => /^\d+$/.test(pid))
-      .join(' ');
+    const pids = started.split(/\s+/).filter((pid) => /^\d+$/.test(pid));
     // The loop is a child of GNU's timeout, but replaces that of BusyBox.
-    const isHog = (pid: number): boolean => pids.split(' ').includes(String(pid));
+    const isHog = (pid: number): boolean => pids.includes(String(pid));
     const running = async (): Promise<readonly ProcStat[]> =>
       (await this.inside('cat /proc/[0-9]*/stat 2>/dev/null; true'))
         .split('\n')
@@ -381,7 +378,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return {
       alive: async () => (await running()).filter(({ pid }) => isHog(pid)).length,
       cpuMs: async () => (await running()).reduce((sum, { usedMs }) => sum + usedMs, 0),
-      stop: async () => void (await this.inside(`kill -TERM ${pids} 2>/dev/null; true`)),
+      stop: async () => void (await this.inside(`kill -TERM ${pids.join(' ')} 2>/dev/null; true`)),
     };
   }
 
