@@ -14,8 +14,8 @@ const fields = {
   hogs: z.int().min(1).max(16).describe('busy processes beside each of these nodes'),
 };
 
-/** More than a process needs to start. How much more they get depends on the node's quota and the machine's load. */
-const USED_MS_MIN = 50;
+/** Twice what Node needs to start. How much more they get depends on the node's quota and the machine's load. */
+const USED_MS_MIN = 150;
 
 export const cpuHog: FaultKind<SpecOf<typeof fields>> = {
   name: 'cpu-hog',
