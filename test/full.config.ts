@@ -20,7 +20,5 @@ export default {
   testMatch: [...files].map((file) => `<rootDir>/${file.replaceAll('\\', '/')}`),
   testPathIgnorePatterns: ['/node_modules/'],
   globals: { isFullVolume: true },
-  // Most of these tests wait for real nodes. One that computes then shares its core, and takes longer.
-  maxWorkers: 3,
   testTimeout: 120_000,
 } satisfies Config;
