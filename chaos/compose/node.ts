@@ -91,20 +91,22 @@ export class TargetNode extends ContainerNode implements Asked {
       : `nobody listens on ${ports.join(', ')}`;
   }
 
-  async listens(role = this.clientRole): Promise<boolean> {
+  async listens(role = this.clientRole, signal?: AbortSignal): Promise<boolean> {
     // The kernel of a frozen node still accepts connections.
-    return this.state !== 'frozen' && this.#isAnyOpen([this.ports[role] ?? 0]);
+    return this.state !== 'frozen' && this.#isAnyOpen([this.ports[role] ?? 0], signal);
   }
 
   protected override lastWords(log: string): string {
     return lastWordsIn(log);
   }
 
-  async #isAnyOpen(ports: readonly Service['ports'][string][]): Promise<boolean> {
+  async #isAnyOpen(ports: readonly Service['ports'][string][], signal?: AbortSignal): Promise<boolean> {
     const reaches = await this.sidecar.probe(
       ports.filter(isTcp).map((port) => ({ host: this.address, port })),
+      signal,
     );
-    for (const port of ports) if (!isTcp(port) && (await this.sidecar.isBound(numberOf(port)))) return true;
+    for (const port of ports)
+      if (!isTcp(port) && (await this.sidecar.isBound(numberOf(port), signal))) return true;
     return reaches.includes('open');
   }
 

@@ -73,7 +73,7 @@ export async function ask(node: Asked, probe: Probe, given: Variables, signal: A
   }
   if (probe.connect && !probe.tls) {
     // From this machine, the engine's proxy accepts a connection even if nobody listens behind it.
-    if (await untilAborted(node.listens(probe.port), signal)) return 'open';
+    if (await untilAborted(node.listens(probe.port, signal), signal)) return 'open';
     throw Object.assign(new Error('nobody listens'), { code: 'ECONNREFUSED' });
   }
   const endpoint = node.endpoint(probe.port);

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { Shell } from './shell.ts';
+import { Shell, ShellPool, SHELLS_MAX } from './shell.ts';
 
 function started() {
   const bash = spawn('bash', { stdio: ['pipe', 'pipe', 'ignore'] });
@@ -20,5 +20,27 @@ function started() {
     const { shell } = started();
     await expect(shell.run(['bash', '-c', 'kill -KILL $PPID'])).rejects.toThrow('the shell has ended');
     await expect(shell.run(['true'])).rejects.toThrow('the shell has ended');
+  });
+
+  it('is one of only a few in a pool, which leaves out the commands that were given up while they waited', async () => {
+    const opened: ReturnType<typeof started>[] = [];
+    const open = async (): Promise<Shell> => {
+      const one = started();
+      opened.push(one);
+      return one.shell;
+    };
+    const [pool, impatient] = [new ShellPool(await open(), open), new AbortController()];
+    const numbers = Array.from({ length: 5 * SHELLS_MAX }, (_, i) => i);
+    const outputs = numbers.map((i) =>
+      pool.run(['printf', String(i)], i % 2 === 0 ? impatient.signal : undefined).then(
+        ({ output }) => output,
+        () => 'left out',
+      ),
+    );
+    impatient.abort();
+    const said = await Promise.all(outputs);
+    for (const { bash } of opened) bash.stdin.end();
+    expect(opened).toHaveLength(SHELLS_MAX);
+    expect(said).toEqual(numbers.map((i) => (i >= SHELLS_MAX && i % 2 === 0 ? 'left out' : String(i))));
   });
 });

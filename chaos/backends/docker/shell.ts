@@ -53,6 +53,39 @@ export class Shell {
   }
 }
 
+/** Enough for ten probes a second that get no answer, and few enough for the side container's limit on processes. */
+export const SHELLS_MAX = 8;
+
+/**
+ * Commands that overlap get a shell each, up to `SHELLS_MAX`; further ones wait. Opening a shell slows the engine down,
+ * so without a bound, one slow moment would make ever more commands overlap.
+ */
+export class ShellPool {
+  readonly #open: () => Promise<Shell>;
+  readonly #idle: Shell[];
+  readonly #waiting: (() => void)[] = [];
+  #commands = 0;
+
+  constructor(first: Shell, open: () => Promise<Shell>) {
+    [this.#idle, this.#open] = [[first], open];
+  }
+
+  /** As `Shell.run`. @param signal if it aborts while the command waits, the command is rejected in its turn */
+  async run(command: readonly string[], signal?: AbortSignal): Promise<Outcome> {
+    if ((this.#commands += 1) > SHELLS_MAX) await new Promise<void>((go) => void this.#waiting.push(go));
+    try {
+      signal?.throwIfAborted();
+      const shell = this.#idle.pop() ?? (await this.#open());
+      const outcome = await shell.run(command);
+      this.#idle.push(shell);
+      return outcome;
+    } finally {
+      this.#commands -= 1;
+      this.#waiting.shift()?.();
+    }
+  }
+}
+
 export interface Streams {
   readonly input: Writable;
   readonly output: Readable;

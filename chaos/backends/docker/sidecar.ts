@@ -11,7 +11,7 @@ import type { Reach } from '../matrix.ts';
 import { NODE_FLAGS, programFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
 import { parseTable, renderRemoval } from './nft.ts';
 import type { Listing } from './nft.ts';
-import { attach, Shell } from './shell.ts';
+import { attach, Shell, ShellPool } from './shell.ts';
 import type { Streams } from './shell.ts';
 
 /** An answer over a bridge takes microseconds. TCP resends a SYN only after 1 s, so one lost SYN shows as silent. */
@@ -32,14 +32,14 @@ while (my ($host, $port) = splice @ARGV, 0, 2) {
 export class Sidecar {
   readonly #container: StartedTestContainer;
   readonly #node: string;
-  /** idle shells. Commands that overlap get one each */
-  readonly #idle: Shell[] = [];
+  readonly #shells: ShellPool;
   #proxy: Promise<RemoteProxy> | undefined;
   #matchesSockets: Promise<boolean> | undefined;
 
-  private constructor(node: string, container: StartedTestContainer) {
+  private constructor(node: string, container: StartedTestContainer, first: Shell) {
     this.#node = node;
     this.#container = container;
+    this.#shells = new ShellPool(first, () => openShell(container));
   }
 
   /** @param name of the side container; messages use the node's name */
@@ -61,9 +61,7 @@ export class Sidecar {
       // The run's labels already tell Ryuk of it.
       .withAutoCleanup(false)
       .start();
-    const sidecar = new Sidecar(node, container);
-    sidecar.#idle.push(await sidecar.#openShell());
-    return sidecar;
+    return new Sidecar(node, container, await openShell(container));
   }
 
   /** Loads an nft ruleset atomically. Throws FaultError. */
@@ -100,7 +98,11 @@ export class Sidecar {
     return (this.#proxy ??= (async () => {
       const files = programFiles();
       for (const [name, source] of files) await this.shell(`printf %s "$1" >/tmp/${name}`, source);
-      const { input, output } = await this.#attach(['node', ...NODE_FLAGS, `/tmp/${files[0]?.[0]}`]);
+      const { input, output } = await startIn(this.#container, [
+        'node',
+        ...NODE_FLAGS,
+        `/tmp/${files[0]?.[0]}`,
+      ]);
       return new RemoteProxy(input, output);
     })());
   }
@@ -123,14 +125,14 @@ export class Sidecar {
   }
 
   /** @param argument is $1 of the script. @returns what it printed. Throws FaultError when it fails. */
-  async shell(script: string, argument: string): Promise<string> {
-    return this.#run(['bash', '-c', script, 'sidecar', argument]);
+  async shell(script: string, argument: string, signal?: AbortSignal): Promise<string> {
+    return this.#run(['bash', '-c', script, 'sidecar', argument], signal);
   }
 
   /** Tries to connect to each, all at once, from the node's own address. */
-  async probe(targets: readonly Endpoint[]): Promise<readonly Reach[]> {
+  async probe(targets: readonly Endpoint[], signal?: AbortSignal): Promise<readonly Reach[]> {
     const names = targets.map(({ host, port }) => `${host}:${port}`);
-    const output = await this.#run(['perl', '-e', PROBE, '--', String(PROBE_SECONDS), ...names]);
+    const output = await this.#run(['perl', '-e', PROBE, '--', String(PROBE_SECONDS), ...names], signal);
     return targets.length === 0 ? [] : (output.split('\n') as Reach[]);
   }
 
@@ -146,41 +148,38 @@ export class Sidecar {
   }
 
   /** Whether a socket in this namespace is bound to the UDP port. */
-  async isBound(port: number): Promise<boolean> {
+  async isBound(port: number, signal?: AbortSignal): Promise<boolean> {
     const look =
       'grep -qsE "^ *[0-9]+: [0-9A-F]+:$(printf %04X "$1") " /proc/net/udp /proc/net/udp6; echo $?';
-    return (await this.shell(look, String(port))) === '0';
+    return (await this.shell(look, String(port), signal)) === '0';
   }
 
   /** A TCP connection from this namespace. It closes at once if nobody listens. Destroy `input` to close it. */
   connect({ host, port }: Endpoint): Promise<Streams> {
     const relay = 'exec 3<>"/dev/tcp/$0" || exit; cat <&3 & cat <&0 >&3 & wait -n; kill $(jobs -p)';
-    return this.#attach(['bash', '-c', relay, `${host}/${port}`]);
+    return startIn(this.#container, ['bash', '-c', relay, `${host}/${port}`]);
   }
 
   async remove(): Promise<void> {
     await this.#container.stop({ timeout: 0, remove: true, removeVolumes: true });
   }
 
-  async #run(command: readonly string[]): Promise<string> {
-    const shell = this.#idle.pop() ?? (await this.#openShell());
-    const { exitCode, output } = await shell.run(command);
-    this.#idle.push(shell);
+  async #run(command: readonly string[], signal?: AbortSignal): Promise<string> {
+    const { exitCode, output } = await this.#shells.run(command, signal);
     if (exitCode !== 0)
       throw new FaultError(`${this.#node}: ${command[0]} ended with ${exitCode}: ${output.trim()}`);
     return output.trim();
   }
+}
 
-  async #openShell(): Promise<Shell> {
-    const { input, output } = await this.#attach(['bash']);
-    return new Shell(input, output);
-  }
+async function openShell(container: StartedTestContainer): Promise<Shell> {
+  const { input, output } = await startIn(container, ['bash']);
+  return new Shell(input, output);
+}
 
-  async #attach(command: string[]): Promise<Streams> {
-    const { getContainerRuntimeClient } = await import('testcontainers');
-    const container = (await getContainerRuntimeClient()).container.getById(this.#container.getId());
-    return attach(container, command);
-  }
+async function startIn(container: StartedTestContainer, command: string[]): Promise<Streams> {
+  const { getContainerRuntimeClient } = await import('testcontainers');
+  return attach((await getContainerRuntimeClient()).container.getById(container.getId()), command);
 }
 
 async function faultsContainer(): Promise<GenericContainer> {

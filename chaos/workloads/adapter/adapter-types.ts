@@ -34,6 +34,6 @@ export interface Asked {
   /** @param role absent: the port for clients */
   endpoint(role?: string): { readonly host: string; readonly port: number };
   /** whether the port is open, as seen from inside the node. @param role absent: the port for clients */
-  listens(role?: string): Promise<boolean>;
+  listens(role?: string, signal?: AbortSignal): Promise<boolean>;
   exec(command: readonly string[]): Promise<{ readonly exitCode: number; readonly output: string }>;
 }
