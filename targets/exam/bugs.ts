@@ -16,7 +16,11 @@ export const BUGS: Readonly<Record<string, Bug>> = {
   ioredis: library('ioredis', 'redis-server', 'ioredis@5.3.0 5.3.1', 'redis/ioredis/issues/1718'),
   'node-redis': library('node-redis', 'redis-server', 'redis@5.9.0 5.10.0', 'redis/node-redis/issues/3108'),
   postgres: library('postgres', 'postgresql', 'postgres@3.4.1 3.4.2', 'porsager/postgres/issues/658'),
-  bullmq: library('bullmq', 'redis-server', 'bullmq@5.7.13 5.7.14', 'taskforcesh/bullmq/commit/2cf12b3622b0'),
+  bullmq: {
+    ...library('bullmq', 'redis-server', 'bullmq@5.7.13 5.7.14', 'taskforcesh/bullmq/commit/2cf12b3622b0'),
+    // Version 6 does not bring its client.
+    newest: () => ({ APP: 'bullmq', SERVER: 'redis-server', PACKAGE: 'bullmq@latest ioredis@latest' }),
+  },
   etcd: {
     report: 'https://github.com/etcd-io/etcd/issues/14370',
     target: 'etcd.yml',

@@ -1,4 +1,5 @@
-const postgres = require('postgres');
+// Version 4 is an ES module.
+const postgres = require('postgres').default ?? require('postgres');
 const { serve } = require('./serve.cjs');
 
 const sql = postgres('postgres://exam@server:5000/postgres', { onnotice: () => {} });
