@@ -11,7 +11,7 @@ const FINDINGS = {
   leak: /^recovery fails .*\bdb\b/m,
   double:
     /^no-duplicates fails .*insert into orders\] its answer is lost; 0 of \d if it is lost\n(?!.*ECONNRESET)/ms,
-  'dual-write': /^all-processed fails .*redis/m,
+  'dual-write': /^all-processed fails .*(redis|insert into orders)/m,
   'stale-ip': /^recovery fails .*\[api\] it comes back at another address/m,
 };
 
