@@ -256,6 +256,8 @@ function wordSituation(situation: Situation, figures: Figures): string {
       return `The ${situation.site} has settled nothing for ${figures.duration(situation.pauseMs)}. Payers wait.`;
     case 'split':
       return 'The sites cannot reach each other. Each goes on paying from the money that it holds.';
+    case 'rejoining':
+      return 'The sites are catching up with each other. For now, each pays only from the money that it holds.';
     case 'nodes':
       return `${nodesOf(situation.names)} ${situation.names.length === 1 ? 'is' : 'are'} out. Both sites go on paying.`;
     case 'process':

@@ -263,6 +263,8 @@ function wordSituation(situation: Situation, figures: Figures): string {
       return `O ${siteOf(situation.site)} não liquida há ${figures.duration(situation.pauseMs)}. Pagadores aguardam.`;
     case 'split':
       return 'Os sites não se alcançam. Cada um segue pagando com o dinheiro que detém.';
+    case 'rejoining':
+      return 'Os sites estão se sincronizando. Por ora, cada um paga só com o dinheiro que detém.';
     case 'nodes':
       return `${nodesDo(situation.names, 'está', 'estão')} fora. Os dois sites seguem pagando.`;
     case 'process':

@@ -148,6 +148,8 @@ export interface BooksView {
   /** the node that is a witness of both sites */
   readonly shared: string;
   readonly checks: readonly CheckView[];
+  /** a process waits in vain for the other site's money; that outlasts a cut by some seconds */
+  readonly isFrozen: boolean;
   /** the session is being audited, or the next one is being opened; nobody pays */
   readonly isClosed: boolean;
 }

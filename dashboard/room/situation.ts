@@ -3,12 +3,12 @@ import type { BooksView, RoomView } from './model.ts';
 import { faultsInForce } from './reduce.ts';
 
 export type Situation =
-  | { readonly type: 'closed' | 'well' | 'split' | 'process' }
+  | { readonly type: 'closed' | 'well' | 'split' | 'rejoining' | 'process' }
   | { readonly type: 'down'; readonly site: string; readonly pauseMs: number }
   | { readonly type: 'nodes'; readonly names: readonly string[] }
   | { readonly type: 'lung'; readonly lung: 'p2p' | 'http' };
 
-export function situationOf(view: RoomView, { sites, isClosed }: BooksView): Situation {
+export function situationOf(view: RoomView, { sites, isFrozen, isClosed }: BooksView): Situation {
   if (isClosed) return { type: 'closed' };
   const down = sites.find(({ isPaying }) => !isPaying);
   if (down !== undefined) return { type: 'down', site: down.name, pauseMs: down.pauseMs };
@@ -24,7 +24,8 @@ export function situationOf(view: RoomView, { sites, isClosed }: BooksView): Sit
   const [lung] = faultsInForce(view).flatMap(({ request }) =>
     'lung' in request && request.lung !== 'both' ? request.lung : [],
   );
-  return lung === undefined ? { type: 'well' } : { type: 'lung', lung };
+  if (lung !== undefined) return { type: 'lung', lung };
+  return { type: isFrozen ? 'rejoining' : 'well' };
 }
 
 /** Whether the faults in force cut both lungs between two nodes. */

@@ -92,7 +92,8 @@ export class Books {
       };
     });
     const checks = now - this.#checks.at > CHECK_EVERY_MS ? this.check() : this.#checks.views;
-    return { shared: layout.shared, sites, checks, isClosed: false };
+    const isFrozen = [...reports.values()].some((report) => report.sites.some(({ frozen }) => frozen));
+    return { shared: layout.shared, sites, checks, isFrozen, isClosed: false };
   }
 
   #add(op: Op): void {
