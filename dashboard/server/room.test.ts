@@ -1,10 +1,12 @@
 import { randomBytes } from 'node:crypto';
-import { TOUR_STEPS } from '../room/model.ts';
+import { sidesIn, TOUR_STEPS, type ZecaView } from '../room/model.ts';
 import { faultsInForce } from '../room/reduce.ts';
+import { situationOf } from '../room/situation.ts';
 import { verifyPack } from '../../chaos/pack/verify.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { openCluster } from '../../chaos/lattice/cluster/open.ts';
+import { SPARE } from '../../chaos/lattice/ledger/payers.ts';
 import { LATTICE } from '../../chaos/lattice/target.ts';
 import { Room } from './room.ts';
 import { RoomRefusal } from './server.ts';
@@ -14,6 +16,7 @@ const BUDGET_MS = 60_000;
 
 describe('the control room on real nodes', () => {
   let cluster: RealCluster;
+  let sessions: Sessions;
   let room: Room;
   let running: Promise<void>;
   const ended = new AbortController();
@@ -24,7 +27,8 @@ describe('the control room on real nodes', () => {
       zones: ['a', 'b'],
       runId: `room-${randomBytes(4).toString('hex')}`,
     });
-    room = new Room({ cluster, sessions: new Sessions(cluster, new EventTarget()) }, () => undefined, {
+    sessions = new Sessions(cluster, new EventTarget());
+    room = new Room({ cluster, sessions }, () => undefined, {
       pace: { readMs: 0, transfers: 10 },
     });
     running = room.run(ended.signal);
@@ -55,6 +59,32 @@ describe('the control room on real nodes', () => {
       expect(cluster.nodes.every(({ state }) => state === 'running')).toBe(true);
     },
     4 * BUDGET_MS,
+  );
+
+  it(
+    'refuses Zeca in the south in every cut, and no longer once it says that all is well',
+    async () => {
+      const south = () => ['south-1', 'south-2'].map((name) => sessions.current?.payers.reports.get(name));
+      const isKnownAt = (site: string): boolean =>
+        south().every((report) =>
+          report?.accounts.some(({ name, shares }) => name === SPARE && shares[site]),
+        );
+      const cutAndHeal = async (): Promise<void> => {
+        await room.execute({ do: 'partition', groups: sidesIn(room.view), lung: 'both' });
+        expect(await spend('far')).toEqual(['funds-unreachable']);
+        await seen(() => south().every((report) => report?.sites.some(({ frozen }) => frozen)));
+        await seen(() => room.view.books?.isFrozen === true);
+        await room.execute({ do: 'heal-all' });
+        await seen(() => situation() === 'well');
+      };
+      await seen(() => isKnownAt('north'));
+      await cutAndHeal();
+      // The south asked for his money in the cut, and gets it now.
+      await seen(() => isKnownAt('south'));
+      await cutAndHeal();
+      expect(await spend('far')).toEqual(['settled']);
+    },
+    2 * BUDGET_MS,
   );
 
   it(
@@ -125,6 +155,16 @@ describe('the control room on real nodes', () => {
     },
     3 * BUDGET_MS,
   );
+
+  function situation(): string | null {
+    return room.view.books && situationOf(room.view, room.view.books).type;
+  }
+
+  async function spend(kind: ZecaView['kind']): Promise<readonly string[] | undefined> {
+    await room.execute({ do: 'spend', kind });
+    await seen(() => room.view.zeca?.isOver === true);
+    return room.view.zeca?.attempts.map(({ outcome }) => outcome);
+  }
 
   function mode(name: string): string | undefined {
     return room.view.cluster.nodes.find((node) => node.name === name)?.said?.mode;

@@ -46,6 +46,17 @@ export class Zeca {
     );
   }
 
+  /** A request for his money outlives a payment that was refused in a cut, and takes the money away after the heal. */
+  async #bringHome(): Promise<void> {
+    const { payers } = this.#session;
+    for (const { site, preferred } of payers.gateways.slice(1)) {
+      const account = (await preferred.report())?.accounts.find(({ name }) => name === SPARE);
+      if (account?.shares[site] !== STAKE) continue;
+      const { outcome } = await payers.pay(site, { from: SPARE, to: HONEST[3], amount: STAKE });
+      if (outcome === 'settled') await this.#fund();
+    }
+  }
+
   async #attempt(kind: ZecaView['kind']): Promise<void> {
     const { payers } = this.#session;
     const attempts = payers.gateways
@@ -59,6 +70,7 @@ export class Zeca {
       });
     show(false);
     await this.#funded;
+    await this.#bringHome();
     await Promise.all(
       attempts.map(async (attempt, i) => {
         const content: Omit<Transfer, 'id'> = { from: SPARE, to: attempt.to, amount: STAKE };
