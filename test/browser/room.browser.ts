@@ -8,7 +8,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import axeCore from 'axe-core';
 import type { Browser, Locator, Page } from 'playwright-core';
@@ -22,10 +22,16 @@ const BUDGET = { timeout: 90_000 };
 const LAB = `${import.meta.dirname}/../../chaos/lattice/main.ts`;
 
 describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
-  // The tests are the steps of one story. After a failure, the others would only wait for their budgets.
   let hasFailed = false;
-  beforeEach(() => assert.ok(!hasFailed, 'an earlier step has failed'));
-  afterEach((test) => void (hasFailed ||= Reflect.get(test, 'passed') === false));
+  /** The tests are the steps of one story. Those after a failure are skipped, so that the log ends with its cause. */
+  function step(name: string, body: () => unknown, skip = false): void {
+    it(name, { skip }, async (test) => {
+      if (hasFailed) return test.skip('an earlier step has failed');
+      hasFailed = true;
+      await body();
+      hasFailed = false;
+    });
+  }
 
   let demo: DemoProcess;
   let browser: Browser;
@@ -44,7 +50,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     assert.match(output ?? '', /nothing left behind/);
   });
 
-  it('opens on two sites that pay', async () => {
+  step('opens on two sites that pay', async () => {
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
     await page.locator('.standing').getByText('Both sites pay').waitFor(BUDGET);
     await page.locator('[data-site="south"] .flow li').nth(2).waitFor(BUDGET);
@@ -52,15 +58,14 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
   });
 
   // `DEMO=compose` and `TOUR=1` play it. It takes three minutes, and `npm run demo -- --once` has the same steps.
-  it(
+  step(
     'plays the tour, and stops a second one',
-    { skip: !process.env['DEMO'] && !process.env['TOUR'] },
     async () => {
       await page.getByRole('button', { name: 'Start the tour' }).click();
-      for (let step = 0; step < 10; step += 1) {
-        await page.locator('.tour-step:is(.is-pass, .is-fail, .is-inconclusive)').nth(step).waitFor(BUDGET);
+      for (let at = 0; at < 10; at += 1) {
+        await page.locator('.tour-step:is(.is-pass, .is-fail, .is-inconclusive)').nth(at).waitFor(BUDGET);
         console.log((await page.locator('.tour-text h2').innerText()).replace('\n', ' '));
-        await screenshot(page, `tour-${step + 1}`);
+        await screenshot(page, `tour-${at + 1}`);
       }
       await page.getByText('10 of 10 hypotheses confirmed').waitFor(BUDGET);
       assert.match(await evidence(page), /control-room.*pass/i);
@@ -69,60 +74,11 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
         await page.getByRole('button', { name }).click();
       await page.getByRole('button', { name: 'Start the tour' }).waitFor(BUDGET);
     },
+    !process.env['DEMO'] && !process.env['TOUR'],
   );
 
-  it('shows five nodes with one colour, all breathing P2P, and writes that are acknowledged', async () => {
-    await page.getByRole('button', { name: 'Lattice' }).click();
-    await glyphs(page).nth(4).waitFor(BUDGET);
-    assert.equal(await glyphs(page).count(), 5);
-    await page.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
-    // A disc takes 300 ms to change its colour, and the first payment may come after the page has opened.
-    await page.waitForFunction(
-      () =>
-        new Set([...document.querySelectorAll('.glyph .disc')].map((disc) => getComputedStyle(disc).fill))
-          .size === 1,
-      undefined,
-      BUDGET,
-    );
-    await moreWrites(page, 1);
-    await screenshot(page, 'steady');
-  });
-
-  it('says HTTP where P2P is cut, while writes go on, and P2P again after the heal', async () => {
-    await choose(page, 'node2');
-    const startedAt = performance.now();
-    await page.getByRole('group', { name: 'Cut' }).getByRole('button', { name: 'P2P' }).click();
-    await glyph(page, 'node2').and(page.locator('[data-mode="HTTP"]')).waitFor(BUDGET);
-    console.log(`click → HTTP on the badge after ${seconds(performance.now() - startedAt)} s`);
-    await page.getByText('✓ verified').waitFor(BUDGET);
-    await moreWrites(page, 40);
-    await screenshot(page, 'p2p-cut');
-    await shows(() => modes(page), ['P2P', 'HTTP', 'P2P', 'P2P', 'P2P']);
-    await shows(() => groups(page), ['0', '0', '0', '0', '0']);
-    await page.getByRole('button', { name: 'Heal', exact: true }).click();
-    await page.locator('[data-mode="P2P"]').nth(4).waitFor(BUDGET);
-  });
-
-  it('shows two states when a line is drawn across the lattice, and one after the heal', async () => {
-    await page.getByRole('button', { name: 'Partition …' }).click();
-    await page.getByRole('button', { name: 'Draw it' }).click();
-    const box = await page.locator('.graph').boundingBox();
-    assert.ok(box !== null);
-    await page.mouse.move(box.x + box.width * 0.05, box.y + box.height * 0.62);
-    await page.mouse.down();
-    await page.mouse.move(box.x + box.width * 0.5, box.y + box.height * 0.6, { steps: 4 });
-    await page.mouse.move(box.x + box.width * 0.95, box.y + box.height * 0.62, { steps: 4 });
-    await page.mouse.up();
-    await page.locator('.glyph[data-group="1"]').nth(1).waitFor(BUDGET);
-    await moreWrites(page, 40);
-    await screenshot(page, 'partition');
-    await shows(() => groups(page), ['0', '0', '1', '1', '0']);
-    await page.getByRole('button', { name: 'Heal all' }).click();
-    await page.locator('.glyph[data-group="0"]').nth(4).waitFor(BUDGET);
-  });
-
-  it('never pays twice, and refuses a solvent payer only in a cut, while both sides pay', async () => {
-    await page.getByRole('button', { name: 'Payments' }).click();
+  // Before any other cut: a site may refuse for some seconds after a heal, and the page learns that a second late.
+  step('never pays twice, and refuses a solvent payer only in a cut, while both sides pay', async () => {
     assert.deepEqual(await spend(page, 'Pay in the south'), ['settled']);
     assert.deepEqual((await spend(page, 'Try to spend it twice')).toSorted(), ['no-funds', 'settled']);
 
@@ -142,7 +98,58 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.getByText('Two sites settle payments').waitFor(BUDGET);
   });
 
-  it('pays with one ledger process, turns red without any, and shows how long that took', async () => {
+  step('shows five nodes with one colour, all breathing P2P, and writes that are acknowledged', async () => {
+    await page.getByRole('button', { name: 'Lattice' }).click();
+    await glyphs(page).nth(4).waitFor(BUDGET);
+    assert.equal(await glyphs(page).count(), 5);
+    await page.locator('[data-group="0"][data-mode="P2P"]').nth(4).waitFor(BUDGET);
+    // A disc takes 300 ms to change its colour, and the first payment may come after the page has opened.
+    await page.waitForFunction(
+      () =>
+        new Set([...document.querySelectorAll('.glyph .disc')].map((disc) => getComputedStyle(disc).fill))
+          .size === 1,
+      undefined,
+      BUDGET,
+    );
+    await moreWrites(page, 1);
+    await screenshot(page, 'steady');
+  });
+
+  step('says HTTP where P2P is cut, while writes go on, and P2P again after the heal', async () => {
+    await choose(page, 'node2');
+    const startedAt = performance.now();
+    await page.getByRole('group', { name: 'Cut' }).getByRole('button', { name: 'P2P' }).click();
+    await glyph(page, 'node2').and(page.locator('[data-mode="HTTP"]')).waitFor(BUDGET);
+    console.log(`click → HTTP on the badge after ${seconds(performance.now() - startedAt)} s`);
+    await page.getByText('✓ verified').waitFor(BUDGET);
+    await moreWrites(page, 40);
+    await screenshot(page, 'p2p-cut');
+    await shows(() => modes(page), ['P2P', 'HTTP', 'P2P', 'P2P', 'P2P']);
+    await shows(() => groups(page), ['0', '0', '0', '0', '0']);
+    await page.getByRole('button', { name: 'Heal', exact: true }).click();
+    await page.locator('[data-mode="P2P"]').nth(4).waitFor(BUDGET);
+  });
+
+  step('shows two states when a line is drawn across the lattice, and one after the heal', async () => {
+    await page.getByRole('button', { name: 'Partition …' }).click();
+    await page.getByRole('button', { name: 'Draw it' }).click();
+    const box = await page.locator('.graph').boundingBox();
+    assert.ok(box !== null);
+    await page.mouse.move(box.x + box.width * 0.05, box.y + box.height * 0.62);
+    await page.mouse.down();
+    await page.mouse.move(box.x + box.width * 0.5, box.y + box.height * 0.6, { steps: 4 });
+    await page.mouse.move(box.x + box.width * 0.95, box.y + box.height * 0.62, { steps: 4 });
+    await page.mouse.up();
+    await page.locator('.glyph[data-group="1"]').nth(1).waitFor(BUDGET);
+    await moreWrites(page, 40);
+    await screenshot(page, 'partition');
+    await shows(() => groups(page), ['0', '0', '1', '1', '0']);
+    await page.getByRole('button', { name: 'Heal all' }).click();
+    await page.locator('.glyph[data-group="0"]').nth(4).waitFor(BUDGET);
+  });
+
+  step('pays with one ledger process, turns red without any, and shows how long that took', async () => {
+    await page.getByRole('button', { name: 'Payments' }).click();
     await page.locator('[data-process="north-1"]').click();
     await page.getByText('A ledger process is out').waitFor(BUDGET);
     await moreWrites(page, 20);
@@ -157,7 +164,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     assert.equal(await page.locator('.checks [data-verdict="fail"]').count(), 0);
   });
 
-  it('has a button that works for each other fault and setting', async () => {
+  step('has a button that works for each other fault and setting', async () => {
     const faults = page.locator('.fault');
     await page.locator('[data-machine="node3"]').click();
     for (const name of ['HTTP', 'Both', 'Freeze']) {
@@ -178,7 +185,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
       await page.getByRole('button', { name }).click();
   });
 
-  it('shows a killed node as gone, and started again with the colour of the others', async () => {
+  step('shows a killed node as gone, and started again with the colour of the others', async () => {
     await choose(page, 'node5');
     await page.getByRole('button', { name: 'Kill', exact: true }).click();
     await glyph(page, 'node5').and(page.locator('[data-condition="killed"]')).waitFor(BUDGET);
@@ -190,7 +197,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await graph.locator('.glyph[data-group="0"]').nth(4).waitFor(BUDGET);
   });
 
-  it('keeps both sides of a conflict, and one value once it is settled', async () => {
+  step('keeps both sides of a conflict, and one value once it is settled', async () => {
     await page.getByRole('button', { name: 'Create a conflict' }).click();
     const card = page.locator('.conflict');
     await card.getByText('kept as well').waitFor(BUDGET);
@@ -199,7 +206,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await card.getByText('one value again').waitFor(BUDGET);
   });
 
-  it('can be steered without a pointer', async () => {
+  step('can be steered without a pointer', async () => {
     await choose(page, 'all');
     await page.locator('.node-button').first().focus();
     await page.keyboard.press('Enter');
@@ -212,7 +219,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await page.locator('.log').getByText('greeting was written on node1').waitFor(BUDGET);
   });
 
-  it('says so when the lab falls silent, and goes on by itself when it is back', async () => {
+  step('says so when the lab falls silent, and goes on by itself when it is back', async () => {
     demo.signal('SIGSTOP');
     try {
       await page.locator('.standing').getByText('Connection to the lab lost').waitFor(BUDGET);
@@ -223,7 +230,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await moreWrites(page, 10);
   });
 
-  it('hands out a pack of the session that `verify` accepts, and goes on paying', async () => {
+  step('hands out a pack of the session that `verify` accepts, and goes on paying', async () => {
     const verified = await evidence(page);
     assert.match(verified, /control-room/);
     assert.doesNotMatch(verified, /REFUSED|\bFAIL\b/);
@@ -234,7 +241,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
 
   for (const theme of ['dark', 'light']) {
     for (const language of ['en', 'pt']) {
-      it(`has nothing that axe complains of: ${theme}, ${language}`, async () => {
+      step(`has nothing that axe complains of: ${theme}, ${language}`, async () => {
         const other = await open(`?lang=${language}&theme=${theme}`, { width: 1280, height: 720 });
         await other.locator('.site').nth(1).waitFor(BUDGET);
         for (const [index, view] of ['payments', 'lattice', 'table'].entries()) {
@@ -250,7 +257,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
   }
 
   // On a busy machine, any page above may be in this state while axe looks.
-  it('has nothing that axe complains of while the lab is silent', async () => {
+  step('has nothing that axe complains of while the lab is silent', async () => {
     const other = await open('?lang=en&theme=dark', { width: 1280, height: 720 });
     await other.locator('.site').nth(1).waitFor(BUDGET);
     // This closes the stream of events for good.
@@ -260,7 +267,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await other.close();
   });
 
-  it('fits a phone, without scrolling sideways', async () => {
+  step('fits a phone, without scrolling sideways', async () => {
     const phone = await open('?lang=pt&theme=light', { width: 390, height: 844 });
     // The width of every frame counts, the first ones too.
     await phone.addInitScript(`
@@ -280,7 +287,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await phone.close();
   });
 
-  it('shows no motion to those who asked for none', async () => {
+  step('shows no motion to those who asked for none', async () => {
     const still = await open('?lang=en', { width: 1280, height: 720 }, 'reduce');
     await still.getByRole('button', { name: 'Lattice' }).click();
     await glyphs(still).nth(4).waitFor(BUDGET);
@@ -289,7 +296,7 @@ describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
     await still.close();
   });
 
-  it('had nothing to complain of in the console', () => {
+  step('had nothing to complain of in the console', () => {
     assert.deepEqual(complaints, []);
   });
 
@@ -328,6 +335,8 @@ async function spend(page: Page, button: string): Promise<readonly string[]> {
   const [before] = await ids();
   await page.getByRole('button', { name: button }).click();
   await shows(async () => ![undefined, before].includes((await ids())[0]), true);
+  // The button is disabled until the last receipt is there.
+  await page.getByRole('button', { name: button }).click({ trial: true });
   assert.deepEqual(await page.getByText('INVALID').count(), 0);
   return page
     .locator('.attempt')
