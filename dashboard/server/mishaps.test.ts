@@ -171,7 +171,12 @@ function standIns() {
   const phases: string[] = [];
   history.listen((op) => FAULT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
   const lab = standaloneLab(cluster, history);
-  const payers = { gateways: [], ledger: { layout: {}, processes: [] }, pay: async () => ({}) };
+  const payers = {
+    gateways: [],
+    reports: new Map(),
+    ledger: { layout: {}, processes: [] },
+    pay: async () => ({}),
+  };
   const current = {
     nemesis: new Nemesis(lab, [], NEMESIS_OPTIONS),
     payers,
