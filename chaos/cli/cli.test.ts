@@ -6,16 +6,23 @@ import type { Command } from './command-options.ts';
 const parse = (...args: string[]): Command => parseCommand(args, () => 42);
 
 describe('the command line', () => {
-  it('runs the gate on containers when nothing is said', () => {
+  it('runs the quick gate on containers when nothing is said', () => {
     expect(parse()).toEqual({
       command: 'gate',
       backend: 'containers',
       nodes: null,
       seed: 42,
       results: 'chaos-results',
-      quick: false,
+      scope: 'quick',
     });
   });
+
+  it.each(['--full', 'gate --full', '--target shop.yml', '--shard 1/3'])(
+    'runs the whole gate with %s',
+    (line) => {
+      expect(parse(...line.split(' '))).toMatchObject({ command: 'gate', scope: 'full' });
+    },
+  );
 
   it('takes --strict-timing for the gate and for one run', () => {
     for (const words of [[], ['run', 'p2p-cut']])
@@ -44,7 +51,8 @@ describe('the command line', () => {
     [['run', 'p2p-cut', '--duration', '90'], 'like 90s, 20m or 2h, up to 24h'],
     [['run', 'p2p-cut', '--duration', '25h'], 'like 90s, 20m or 2h, up to 24h'],
     [['--cluster', 'swarm'], 'containers, processes, simulated'],
-    [['--quik'], "unknown option '--quik' (Did you mean --quick?)"],
+    [['--ful'], "unknown option '--ful' (Did you mean --full?)"],
+    [['--quick'], 'the quick gate is the default, and --full runs the whole gate'],
     [['verify', 'pack', '--trust', 'a'.repeat(64), '--trust', 'b'.repeat(64)], 'only once'],
     [['list', '--nodes', '3'], "unknown option '--nodes'"],
     [['replay'], "missing required argument 'run'"],

@@ -7,6 +7,7 @@ import type { Command, Choices, SweepCommand } from './command-options.ts';
 import { KINDS } from '../explore/draw.ts';
 import type { KindName } from '../explore/draw.ts';
 import type { GateChoices } from '../core/run/gate.ts';
+import type { GateScope } from '../core/run/results.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import { inCheckout, IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
 import { KEY_FILE } from '../pack/key.ts';
@@ -35,7 +36,11 @@ const OPTIONS = {
     '--strict-timing',
     'enforce the time budgets on real nodes, over many rounds',
   ).hideHelp(IS_PACKAGED),
-  quick: new Option('--quick', 'only the few scenarios that every change must pass').hideHelp(IS_PACKAGED),
+  full: new Option(
+    '--full',
+    'run the whole gate, not only its quick scenarios; --target and --shard imply it',
+  ).hideHelp(IS_PACKAGED),
+  quick: new Option('--quick', 'removed; the gate responds with what to type instead').hideHelp(),
   shard: new Option(
     '--shard <index/count>',
     'only this part of the gate or the sweep, such as 2/3, for one of several CI jobs',
@@ -106,7 +111,7 @@ type Given = Readonly<
     startLimit?: number;
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
     Partial<Record<'target' | 'out' | 'trust' | 'module' | 'command' | 'resume', string>> &
-    Partial<Record<'json' | 'strictTiming' | 'quick' | 'failFast' | 'wholeGate' | 'force', true>>
+    Partial<Record<'json' | 'strictTiming' | 'full' | 'quick' | 'failFast' | 'wholeGate' | 'force', true>>
 >;
 
 interface Definition {
@@ -121,12 +126,12 @@ const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'stri
 /** By name and arguments, in Commander's syntax. */
 const COMMANDS: Readonly<Record<string, Definition>> = {
   gate: {
-    says: `run all scenarios of the resilience gate${inCheckout(' (default command; `help gate` lists its options)')}`,
-    options: [...OF_A_RUN, 'quick', 'shard', 'failFast', 'allowSkip'],
+    says: `run the resilience gate${inCheckout(': its quick scenarios, or all with --full (default command)')}`,
+    options: [...OF_A_RUN, 'full', 'quick', 'shard', 'failFast', 'allowSkip'],
     read: ({ failFast, allowSkip, shard, ...given }, _, seed) => ({
       command: 'gate',
       ...runOf(given, seed),
-      quick: given.quick === true,
+      scope: chooseScope({ ...given, shard }),
       failFast,
       allowSkip,
       shard,
@@ -149,7 +154,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
     }),
   },
   list: {
-    says: 'list all scenarios; the gate runs those marked gate or quick, and --quick only the latter',
+    says: `list all scenarios${inCheckout('; the gate runs those marked quick, and --full adds those marked gate')}`,
     options: ['target'],
     read: ({ target }) => ({ command: 'list', target }),
   },
@@ -363,6 +368,13 @@ function runOf(given: Given, seed: number): Choices {
     ...(given.seed !== undefined && { isSeedGiven: true }),
     ...(strictTiming && { strictTiming }),
   };
+}
+
+/** Only the built-in target has a quick gate. Shards divide the whole gate, so that together they leave nothing out. */
+function chooseScope({ full, quick, target, shard }: Given): GateScope {
+  if (quick)
+    refuse('--quick no longer exists: the quick gate is the default, and --full runs the whole gate');
+  return full || target !== undefined || shard !== undefined ? 'full' : 'quick';
 }
 
 function variableOf(text: string): readonly [name: string, value: string] {

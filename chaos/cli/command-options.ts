@@ -3,6 +3,7 @@ import type { ExploreOptions } from '../explore/command.ts';
 import type { SweepChoices } from '../api/types.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import type { GateChoices, SeedChoice } from '../core/run/gate.ts';
+import type { GateScope } from '../core/run/results.ts';
 import type { PackOptions, VerifyOptions } from '../pack/commands.ts';
 import type { ScaffoldChoices } from '../compose/scaffold.ts';
 
@@ -48,7 +49,7 @@ export interface RunCommand extends Choices {
 
 export interface GateCommand extends Choices, GateChoices {
   readonly command: 'gate';
-  readonly quick: boolean;
+  readonly scope: GateScope;
 }
 
 export interface ExploreCommand extends ExploreOptions {

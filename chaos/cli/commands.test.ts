@@ -79,7 +79,6 @@ it.each([
 
 it.each([
   ['gate --nodes 2', '--nodes must be at least 3, not 2'],
-  ['gate --target shop --quick', 'no quick scenarios'],
   ['gate --target shop --strict-timing', 'no time budgets'],
   ['run --target shop --cluster processes', 'only with --cluster containers'],
   ['run p2p-cut --var from=old:1', 'p2p-cut takes no --var'],

@@ -107,8 +107,6 @@ async function targetOf(
 async function performGate(command: GateCommand, target: Target, signal: AbortSignal): Promise<number> {
   if (target.gate.length === 0)
     throw new UsageError(`${command.target} has no gate; use run with an experiment`);
-  if (command.quick && !target.gate.some(({ quick }) => quick))
-    throw new UsageError('this target has no quick scenarios; leave out --quick');
   const options = gateOptionsOf(command, target, signal);
   if (runsOf(options).length === 0) throw new UsageError('this shard has no scenario; use fewer shards');
   const { results, directory } = (await failedInSimulation(options)) ?? (await runGateAndReport(options));

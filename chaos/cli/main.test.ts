@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcessByStdio } from 'node:child_process';
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
@@ -14,10 +14,12 @@ const LIMIT_MS = 120_000;
 
 let place = '';
 let gate: Ended;
+let quickGateDirectory = '';
 
 beforeAll(async () => {
   place = newDirectory();
-  gate = await chaos('--quick', '--cluster', 'simulated', '--seed', '3', '--allow-skip', 'p2p-start');
+  gate = await chaos('--cluster', 'simulated', '--seed', '3', '--allow-skip', 'p2p-start');
+  quickGateDirectory = realpathSync(path.join(place, 'chaos-results', 'latest'));
   // A pack with a skipped scenario is never verified in full.
   await chaos('run', 'p2p-cut', '--cluster', 'simulated', '--nodes', '3', '--seed', '3', '--results', 'one');
 }, LIMIT_MS);
@@ -25,7 +27,7 @@ beforeAll(async () => {
 describe('npm run chaos', () => {
   it('plays the gate, and leaves a page, a verdict for machines and a summary', () => {
     expect(gate).toMatchObject({ code: 0, errors: '' });
-    expect(gate.output).toContain('verdict: PASS');
+    expect(gate.output).toContain('verdict: PASS (quick gate only');
     expect(gate.output).not.toContain('\u001b');
     const latest = path.join(place, 'chaos-results', 'latest');
     expect(readdirSync(latest)).toEqual(expect.arrayContaining(['junit.xml', 'report.html', 'results.json']));
@@ -60,7 +62,16 @@ describe('npm run chaos', () => {
     async () => {
       // The simulator cannot play some scenarios of the whole gate. A packer could hide a failed run among them.
       const skips = ['--allow-skip', ...GATE.map(({ scenario }) => scenario.name)];
-      const whole = await chaos('--cluster', 'simulated', '--seed', '3', '--results', 'whole', ...skips);
+      const whole = await chaos(
+        '--full',
+        '--cluster',
+        'simulated',
+        '--seed',
+        '3',
+        '--results',
+        'whole',
+        ...skips,
+      );
       expect(whole).toMatchObject({ code: 0, output: expect.stringContaining('verdict: PASS (partial') });
       const packed = await chaos('pack', 'whole/latest', '--out', 'whole.tar.gz');
       const trust = ['--trust', /[0-9a-f]{64}/.exec(packed.output)?.[0] ?? ''];
@@ -72,8 +83,30 @@ describe('npm run chaos', () => {
       const verified = await chaos('verify', 'whole.tar.gz', ...trust, '--whole-gate');
       expect(verified).toMatchObject(inconclusive);
       expect(verified.output).not.toContain('NOT THE WHOLE GATE');
+      expect(verified.output).toMatch(/^gate: full$/m);
     },
     2 * LIMIT_MS,
+  );
+
+  it.each([
+    ['as it was recorded', '"scope": "quick",', /^gate: quick/m],
+    ['relabelled as full', '"scope": "full",', /^gate: started as full, but .* only a part/m],
+    ['from a lab that recorded no scope', '', /^gate: an older lab/m],
+  ])(
+    'does not take the pack of a quick gate for the whole gate: %s',
+    async (_name, scopeField, scopeLine) => {
+      const copy = path.join(newDirectory(), 'gate');
+      cpSync(quickGateDirectory, copy, { recursive: true, verbatimSymlinks: true });
+      const resultsFile = path.join(copy, 'results.json');
+      writeFileSync(resultsFile, readFileSync(resultsFile, 'utf8').replace('"scope": "quick",', scopeField));
+      await chaos('pack', copy, '--out', 'quick.tar.gz');
+
+      const { code, output } = await chaos('verify', 'quick.tar.gz', '--whole-gate');
+      expect(output).toMatch(scopeLine);
+      expect(output).toMatch(/^PARTIAL: 19 .*^INTACT.*^NOT THE WHOLE GATE/ms);
+      expect(code).toBe(2);
+    },
+    LIMIT_MS,
   );
 
   it(
@@ -147,7 +180,7 @@ describe('npm run chaos', () => {
       'replay one/latest',
       { exitCode: 0, scenario: 'p2p-cut', directory: expect.stringContaining('p2p-cut') },
     ],
-    ['--quick --cluster simulated --seed 3 --fail-fast', { exitCode: 2, runs: expect.any(Array) }],
+    ['--cluster simulated --seed 3 --fail-fast', { exitCode: 2, runs: expect.any(Array) }],
     [
       'doctor',
       { exitCode: 3, checks: expect.arrayContaining([expect.objectContaining({ what: 'engine' })]) },

@@ -48,7 +48,7 @@ export interface GateEntry {
   readonly cluster?: string;
   /** only this backend's gate has it; default: all */
   readonly backend?: LabBackend;
-  /** every change must pass it */
+  /** The quick gate has this entry too. Only the built-in target has a quick gate. */
   readonly quick?: boolean;
 }
 

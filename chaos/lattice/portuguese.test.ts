@@ -85,7 +85,7 @@ function gateOf(isDecided: boolean): Gate {
     isRepeated: verdict === 'inconclusive',
   }));
   return {
-    results: { ...sample, gateId: 'g', nodes: 3, runs: [], allowedSkips: [], notRun: ['s'] },
+    results: { ...sample, gateId: 'g', scope: 'quick', nodes: 3, runs: [], allowedSkips: [], notRun: ['s'] },
     attempts,
     target: { ...LATTICE, properties: [...properties, 'x'] },
     checkers: [],

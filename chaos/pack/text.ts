@@ -9,7 +9,7 @@ import type { Verified } from './verify.ts';
 
 /** @param isTrusted the reader has named the signer's fingerprint */
 export function renderVerified(
-  { manifest, signer, runs, missing }: Verified,
+  { manifest, signer, runs, missing, scope }: Verified,
   isTrusted: boolean,
   builtIn: Target,
 ): string {
@@ -19,6 +19,7 @@ export function renderVerified(
     `packed ${packedAt} (time: the packer's clock)`,
     `from ${commit ?? 'no commit'}${dirty ? ' with uncommitted changes' : ''}`,
     `signed by ${signer}${isTrusted ? ', the trusted key' : ''}`,
+    ...(scope === null ? [] : [`gate: ${describeScope(scope, missing)}`]),
   ];
   const early = runs.filter(({ results }) => unjudgedIn(results).length > 0);
   const but = early.length === 0 ? '' : `, but ${early.length} of ${runs.length} runs could not be judged`;
@@ -48,6 +49,13 @@ export function renderVerified(
         ]),
   ];
   return `${lines.join('\n')}\n`;
+}
+
+function describeScope(scope: NonNullable<Verified['scope']>, missing: Verified['missing']): string {
+  if (scope === 'quick') return 'quick, which is only a part of the whole gate';
+  if (scope === 'unrecorded')
+    return 'an older lab made this pack, and did not record whether it was quick or full';
+  return missing.length === 0 ? 'full' : 'started as full, but this pack has only a part of it';
 }
 
 /** Names the runs that ended early, and the chapters that were skipped; empty if there are none. */

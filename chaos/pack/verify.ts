@@ -9,7 +9,7 @@ import { makeScratchDirectory, removeLabDirectory } from '../backends/processes/
 import { scenariosIn, toldByGate } from '../core/run/results.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import type { Verdict } from '../core/verdict.ts';
-import type { GateResults, Known, Results } from '../core/run/results.ts';
+import type { GateResults, GateScope, Known, Results } from '../core/run/results.ts';
 import { FILES, readGate } from '../core/run/run-directory.ts';
 import { comparedWith, verdictOfGate } from '../core/run/verdict.ts';
 import { gateOn } from '../core/target.ts';
@@ -29,9 +29,11 @@ export interface Verified extends Opened {
   readonly missing: readonly string[];
   /** false also for a single run and for a target */
   readonly isWholeGate: boolean;
+  /** Which gate the packer has recorded. It is `unrecorded` in packs of older labs, and null for a single run. */
+  readonly scope: GateScope | 'unrecorded' | null;
 }
 
-type Judgements = Pick<Verified, 'runs' | 'missing' | 'isWholeGate'>;
+type Judgements = Pick<Verified, 'runs' | 'missing' | 'isWholeGate' | 'scope'>;
 
 /** @param trusted the fingerprint of the key that must have signed it; null: any. Throws PackRefusedError. */
 export async function verifyPack(file: string, trusted: string | null, targets: Targets): Promise<Verified> {
@@ -63,9 +65,9 @@ async function judgeAll(directory: string, manifest: Manifest, targets: Targets)
   const below = readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
-  return existsSync(path.join(directory, FILES.history))
-    ? { runs: [await judgeOne(directory, manifest, below, targets)], missing: [], isWholeGate: false }
-    : judgeGate(directory, manifest, below, targets);
+  if (!existsSync(path.join(directory, FILES.history))) return judgeGate(directory, manifest, below, targets);
+  const run = await judgeOne(directory, manifest, below, targets);
+  return { runs: [run], missing: [], isWholeGate: false, scope: null };
 }
 
 async function judgeOne(
@@ -123,14 +125,17 @@ async function judgeGate(
   const worst = gate.verdict === 'interrupted' ? 'interrupted' : verdictOfGate(gate);
   if (gate.verdict !== worst || manifest.verdict !== worst)
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
+  const { scope = 'unrecorded' } = gate;
   // A target may list one experiment several times, and only its own file says which ones make up its gate.
-  if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false };
+  if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false, scope };
   const counted = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
   checkOnce(counted.map(({ scenario }) => scenario));
   const played = counted.flatMap(scenariosIn).map(({ name }) => name);
   const all = gateOn(targets.builtIn, gate.backend).map(({ scenario }) => scenario.name);
   const lacking = all.filter((name) => !played.includes(name));
-  return { runs: judgements, missing: lacking, isWholeGate: lacking.length === 0 };
+  // The recorded scope is only the packer's word, so the scenarios in the pack must bear it out.
+  const isWholeGate = lacking.length === 0 && scope !== 'quick';
+  return { runs: judgements, missing: lacking, isWholeGate, scope };
 }
 
 function checkOnce(names: readonly string[]): void {

@@ -64,7 +64,7 @@ export function tablesOf(gate: Gate): readonly Table[] {
   return tables.filter(({ rows }) => rows.length > 0);
 }
 
-/** What the verdict alone would hide: skipped scenarios, and repeated ones. */
+/** What the verdict alone would hide: a quick gate, skipped scenarios, and repeated ones. */
 export function remarksOf({ results, attempts }: Gate): readonly string[] {
   const named = (those: readonly Attempt[]): readonly string[] => those.map((one) => one.results.scenario);
   const skipped = skipsOf(attempts).map(({ name }) => name);
@@ -72,6 +72,7 @@ export function remarksOf({ results, attempts }: Gate): readonly string[] {
   const repeated = named(attempts.filter(({ isRepeated }) => isRepeated));
   return [
     ...(results.error === undefined ? [] : [results.error]),
+    ...(results.scope === 'quick' ? ['quick gate only'] : []),
     ...(skipped.length > 0 ? [`partial: skipped ${skipped.join(', ')}`] : []),
     ...(refused.length > 0 ? [`in CI, a skip needs --allow-skip NAME: ${refused.join(', ')}`] : []),
     ...(repeated.length > 0 ? [`repeated once: ${repeated.join(', ')}`] : []),

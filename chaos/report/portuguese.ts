@@ -39,6 +39,7 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'simulated nodes': 'nós simulados',
   '{passed} of {all} scenarios passed on {nodes} {backend}, seed {seed}, in {seconds} s':
     '{passed} de {all} cenários aprovados em {nodes} {backend}, semente {seed}, em {seconds} s',
+  'quick gate only': 'somente a bateria rápida',
   'partial: skipped {names}': 'parcial: sem executar {names}',
   'in CI, a skip needs --allow-skip NAME: {names}': 'em CI, pular exige --allow-skip NOME: {names}',
   'repeated once: {names}': 'repetido uma vez: {names}',

@@ -80,7 +80,7 @@ function scenarioRows(): readonly string[][] {
   const gate = new Map(
     GATE.map(({ scenario, quick, backend }) => [
       scenario.name,
-      quick ? 'yes, also `--quick`' : backend ? `if ${backend}` : 'yes',
+      quick ? 'yes, also the quick one' : backend ? `if ${backend}` : 'yes',
     ]),
   );
   return Array.from(SCENARIOS, ([name, { says }]) => [code(name), gate.get(name) ?? 'no', says]);

@@ -19,7 +19,8 @@ export function labCommandsPage(): string {
 
 function sectionOf(command: Command): readonly string[] {
   const help = new Help();
-  const rows = command.options.map((option) => [code(option.flags), help.optionDescription(option)]);
+  const shownOptions = command.options.filter((option) => !option.hidden);
+  const rows = shownOptions.map((option) => [code(option.flags), help.optionDescription(option)]);
   const options = rows.length > 0 ? [table(['option', 'meaning'], rows)] : [];
   return [`## ${command.name()}`, code(help.subcommandTerm(command)), ...options];
 }

@@ -11,7 +11,7 @@ import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
 import { checkersOf } from './judgement.ts';
 import { failedChapters, GATE_VERSION, scenariosIn, toldByGate } from './results.ts';
-import type { Attempt, Gate, GateResults, Results, Run } from './results.ts';
+import type { Attempt, Gate, GateResults, GateScope, Results, Run } from './results.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import { hasLostEngine } from './run.ts';
 import type { RunOptions } from './run.ts';
@@ -19,8 +19,8 @@ import { comparedWith, verdictOfGate } from './verdict.ts';
 
 export interface GateOptions
   extends GateChoices, SeedChoice, Omit<RunOptions, 'scenario' | 'rounds' | 'durationMs' | 'progress'> {
-  /** only the scenarios that every change must pass */
-  readonly quick?: boolean;
+  /** default: full */
+  readonly scope?: GateScope;
   /** default: one */
   readonly roundsOf?: (scenario: Scenario) => number;
 }
@@ -50,7 +50,7 @@ interface GateModules {
 
 /** Writes results.json, also if the container engine goes away. @throws what its first run throws */
 export async function runGate(options: GateOptions, { run, progress }: GateModules): Promise<Gate> {
-  const { target, backend, allowSkip = [], signal } = options;
+  const { target, backend, scope = 'full', allowSkip = [], signal } = options;
   const [startedAt, clock] = [new Date().toISOString(), performance.now()];
   const gateId = `${target.name ?? 'gate'}-${newRunId()}`;
   const directory = makeRunDirectory(options.resultsIn, gateId);
@@ -114,6 +114,7 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
     version: GATE_VERSION,
     gateId,
     ...(target.name !== undefined && { target: target.name }),
+    scope,
     backend,
     nodes: Math.max(0, ...attempts.map((one) => one.results.nodes.length)),
     seed: options.seed,
@@ -133,10 +134,10 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
 
 /** The entries that these options choose, with those of one cluster as the `parts` of one. A shard may be empty. */
 export function runsOf(
-  options: Pick<GateOptions, 'target' | 'backend' | 'quick' | 'shard' | 'roundsOf'>,
+  options: Pick<GateOptions, 'target' | 'backend' | 'scope' | 'shard' | 'roundsOf'>,
 ): readonly (GateEntry & { readonly parts: readonly GateEntry[] })[] {
-  const { target, backend, quick, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
-  const chosen = gateOn(target, backend).filter((entry) => entry.quick === true || quick !== true);
+  const { target, backend, scope, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
+  const chosen = gateOn(target, backend).filter((entry) => entry.quick === true || scope !== 'quick');
   // Neighbours stay together, so that a shard needs few clusters.
   const own = chosen.filter((_, i) => Math.floor((i * count) / chosen.length) + 1 === index);
   const clusterOf = (entry: GateEntry): GateEntry | string =>

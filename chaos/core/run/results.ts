@@ -192,12 +192,18 @@ export const GATE_VERSION = 1;
 const Known = z.strictObject({ breaks: z.array(z.string().max(100)).max(100).readonly(), verdict: Verdict });
 export type Known = z.infer<typeof Known>;
 
+/** Which gate was run. The quick gate has only the few scenarios that every change must pass. */
+const GateScope = z.enum(['quick', 'full']);
+export type GateScope = z.infer<typeof GateScope>;
+
 /** results.json of a gate; its runs are in directories beside it. */
 export const GateResults = z.strictObject({
   version: z.literal(GATE_VERSION),
   gateId: z.string().max(100),
   /** the name of the target; missing for the gate of our scenarios */
   target: z.string().max(100).optional(),
+  /** Labs up to version 2.0.0 did not record the scope. */
+  scope: GateScope.optional(),
   backend: Backend,
   nodes: Count,
   seed: Count,
@@ -226,7 +232,7 @@ export const GateResults = z.strictObject({
     .readonly(),
   /** unsupported scenarios that do not keep the gate from passing */
   allowedSkips: Texts,
-  /** scenarios that were left out, by --quick or --shard, or because the gate stopped early */
+  /** scenarios that were left out, by the quick gate or --shard, or because the gate stopped early */
   notRun: Texts,
   environment: Environment,
 });

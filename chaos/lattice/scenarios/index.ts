@@ -9,7 +9,7 @@ import { liar } from './liar.ts';
 import { random } from './random.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 
-/** Every change has to pass these. */
+/** The scenarios of the quick gate, which runs unless the user asks for the full one. */
 const QUICK = new Set(['p2p-start', 'p2p-cut', 'halves', 'node-kill']);
 
 /** The chapters of the gate, by their cluster. Those of one cluster have the same `setup` and `limits`. */

@@ -1,6 +1,6 @@
 /**
- * `npm run coverage`: runs the gate on nodes with probes, and writes what it never reached to the documents. It takes
- * the arguments of `npm run chaos`, and ends with the lab's exit code:
+ * `npm run coverage`: runs the whole gate on nodes with probes, and writes what it never reached to the documents. It
+ * takes the arguments of `npm run chaos`, and ends with the lab's exit code:
  *
  *     npm run coverage -- run halves --cluster processes
  *
@@ -67,8 +67,11 @@ function withHits(compose: string): string {
 /** @returns the lab's exit code */
 async function runLab(build: Build): Promise<number> {
   const chosen = cluster === undefined ? ['--cluster', backend] : [];
+  const [command = 'gate'] = words;
+  const isGate = command === 'gate' || command.startsWith('-');
+  const args = [...words, ...chosen, ...(isGate ? ['--full'] : [])];
   const env = { ...process.env, COVERED_BUILD: JSON.stringify(build) };
-  const lab = spawn(process.execPath, [import.meta.filename, ...words, ...chosen], { env, stdio: 'inherit' });
+  const lab = spawn(process.execPath, [import.meta.filename, ...args], { env, stdio: 'inherit' });
   process.on('SIGTERM', () => lab.kill());
   await once(lab, 'exit');
   return lab.exitCode ?? EXIT_ERROR;
