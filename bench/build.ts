@@ -3,8 +3,8 @@
  * and Node are used, and the flags and the environment come from its Dockerfile.
  */
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { globSync, readFileSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { startNodes, type Build } from './nodes.ts';
@@ -24,9 +24,9 @@ export async function buildNode(sandbox: Sandbox, checkout = THIS_CHECKOUT): Pro
   const dist = sandbox.newDirectory('dist');
   await promisify(execFile)('npm', ['run', 'build', '--', dist], { cwd: checkout, signal: sandbox.signal });
   const { flags, program, env } = parseDockerfile(readFileSync(join(checkout, 'Dockerfile'), 'utf8'));
-  const pinnedNode = join(checkout, 'node_modules', '.bin', 'node');
+  const [pinnedNode = process.execPath] = globSync('node_modules/node-*/bin/node{,.exe}', { cwd: checkout });
   const build: Build = {
-    command: [existsSync(pinnedNode) ? pinnedNode : process.execPath, ...flags],
+    command: [resolve(checkout, pinnedNode), ...flags],
     program: join(dist, program),
     env: { ...env, NODE_COMPILE_CACHE: sandbox.newDirectory('compiled') },
   };

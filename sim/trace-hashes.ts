@@ -22,7 +22,7 @@ const USAGE = 3;
 function main(args: readonly string[]): number {
   if (args.includes('--help')) {
     console.log(
-      'Usage: npx node sim/trace-hashes.ts [--write]   compares (or writes anew) sim/trace-hashes.json',
+      'Usage: node scripts/launch.mjs sim/trace-hashes.ts [--write]\nCompares or rewrites sim/trace-hashes.json.',
     );
     return 0;
   }

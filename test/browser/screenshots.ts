@@ -1,6 +1,6 @@
 /**
- * `npx node test/browser/screenshots.ts` takes the pictures of the control room in docs/img from real nodes. It shows
- * each moment twice: in English with the dark theme, and in Portuguese with the light one.
+ * `node scripts/launch.mjs test/browser/screenshots.ts` takes the pictures of the control room in docs/img from
+ * real nodes. It shows each moment twice: in English with the dark theme, and in Portuguese with the light one.
  */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';

@@ -1,0 +1,7 @@
+#!/usr/bin/env node
+/** `npx aethel` in a checkout. npx starts the user's Node, so the program goes through the launcher. */
+import { fileURLToPath } from 'node:url';
+
+const program = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
+process.argv.splice(2, 0, program);
+await import('../launch.mjs');
