@@ -26,28 +26,21 @@ outputs:
 runs:
   using: composite
   steps:
-    - name: install the lab, with its own Node
-      shell: bash
-      working-directory: ${{ github.action_path }}
-      run: npm ci
     - id: lab
-      name: break the project
+      name: install the lab, and break the project
       shell: bash
       env:
-        TARGET: ${{ inputs.target }}
-        EXPERIMENT: ${{ inputs.experiment }}
-        SEED: ${{ inputs.seed }}
-        ALLOW_SKIP: ${{ inputs.allow-skip }}
+        AETHEL_LAB_TARGET: ${{ inputs.target }}
+        AETHEL_LAB_EXPERIMENT: ${{ inputs.experiment }}
+        AETHEL_LAB_SEED: ${{ inputs.seed }}
+        AETHEL_LAB_ALLOW_SKIP: ${{ inputs.allow-skip }}
       run: |
-        results=$RUNNER_TEMP/chaos-results
-        read -ra skips <<<"${ALLOW_SKIP:+--allow-skip $ALLOW_SKIP}"
+        export AETHEL_LAB_RESULTS=$RUNNER_TEMP/chaos-results
         code=0
-        PATH=$GITHUB_ACTION_PATH/node_modules/.bin:$PATH node "$GITHUB_ACTION_PATH/chaos/lattice/main.ts" \
-          ${EXPERIMENT:+run "$EXPERIMENT"} --target "$TARGET" --results "$results" ${SEED:+--seed "$SEED"} \
-          "${skips[@]}" || code=$?
+        "$GITHUB_ACTION_PATH/.ci/check-target" || code=$?
         verdicts=(pass fail inconclusive)
         echo "verdict=${verdicts[$code]:-error}" >>"$GITHUB_OUTPUT"
-        echo "report=$(readlink -m "$results/latest")" >>"$GITHUB_OUTPUT"
+        echo "report=$(readlink -m "$AETHEL_LAB_RESULTS/latest")" >>"$GITHUB_OUTPUT"
         exit "$code"
     - name: keep the reports
       if: ${{ !cancelled() }}

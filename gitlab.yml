@@ -6,24 +6,31 @@
 #   AETHEL_LAB_EXPERIMENT   an experiment of the target's gate, or a file; without it, the whole gate runs
 #   AETHEL_LAB_SEED         decides which nodes are hit; default random
 #   AETHEL_LAB_ALLOW_SKIP   experiments of the gate that may be unsupported on this runner, separated by blanks
+#
+# The service docker:dind needs a privileged runner. If your runner mounts its own engine's socket instead, set
+# `services: []` and the variable `DOCKER_HOST: unix:///var/run/docker.sock` in your job.
 .aethel-chaos:
+  # Any image with Debian 12, git and Node 20 or newer will do.
   image: node:24-bookworm
+  services:
+    - name: docker:28-dind
+      alias: docker
+      # Unless the engine is told that it needs no TLS, it delays its start.
+      command: [--tls=false]
+  variables:
+    DOCKER_HOST: tcp://docker:2375
+    DOCKER_TLS_CERTDIR: ''
   before_script:
     - lab=$(mktemp -d)
     - git -C "$lab" init --quiet
     - git -C "$lab" fetch --quiet --depth 1 "${AETHEL_LAB_REPOSITORY:?}" "${AETHEL_LAB_COMMIT:?}"
     - git -C "$lab" checkout --quiet FETCH_HEAD
-    # The lab reaches containers on 127.0.0.1, so the service docker:dind does not do. Where no engine answers, this
-    # starts one inside the job, which needs a privileged runner.
+    # This installs the docker command and its plugins, which the image lacks.
     - '"$lab/scripts/bootstrap/docker-engine.sh"'
-    - npm ci --prefix "$lab"
   script:
     - |
-      read -ra skips <<<"${AETHEL_LAB_ALLOW_SKIP:+--allow-skip $AETHEL_LAB_ALLOW_SKIP}"
       code=0
-      PATH=$lab/node_modules/.bin:$PATH node "$lab/chaos/lattice/main.ts" \
-        ${AETHEL_LAB_EXPERIMENT:+run "$AETHEL_LAB_EXPERIMENT"} --target "${AETHEL_LAB_TARGET:?}" \
-        --results chaos-results ${AETHEL_LAB_SEED:+--seed "$AETHEL_LAB_SEED"} "${skips[@]}" || code=$?
+      "$lab/.ci/check-target" || code=$?
       # GitLab does not follow the link `latest`.
       if [ -f chaos-results/latest/junit.xml ]; then cp chaos-results/latest/junit.xml chaos-results/; fi
       exit "$code"

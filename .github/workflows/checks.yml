@@ -1,4 +1,4 @@
-# The checks and tests of docs/how-to/contribute.md, and the README's first commands on each operating system.
+# Together with the gates of resilience.yml, this is `.ci/run --full`, with a job for each step of .ci/steps.sh.
 name: checks
 
 on:
@@ -14,43 +14,86 @@ concurrency:
   group: checks-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
+defaults:
+  run:
+    shell: bash
+
 jobs:
   linux:
+    name: ${{ matrix.step }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        step:
+          - static
+          - test
+          - first-start
+          - demo
+          - browser
+          - gate-quick
+          - doctor
+          - test-full
+          - cosign
+          - simulations
+          - lint-ci
+          - templates
+          - projects
+          - lab-defects
+          - target-etcd
+          - package
+          - second-day
+          - adversaries
+          - chart
+          - ledger-compose
+          - ledger-model
+          - compose-versions
+          - documents
+          - browser-compose
+          - node-versions
+          - wine
+          - engines
     steps:
       - &checkout
         uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
           persist-credentials: false
+          # Some steps build an earlier version.
+          fetch-depth: 0
       - &node
         uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
           # The oldest that the README allows. npm ci installs Node 24.
           node-version: 20
           cache: npm
-      - run: npm ci
-      - run: sudo apt-get update -qq && sudo apt-get install -y -qq haproxy nginx slirp4netns squid strace
-      - run: npm run check
-      - run: npm run demo -- --once
-      - run: npm run test:full
-      - run: sudo env "PATH=$PATH" npm run test:system -- first-start -t installed
+      - uses: mamba-org/setup-micromamba@0dea6379afdaffa5d528b3d1dabc45da37f443fc # v2.0.4
+        with:
+          init-shell: none
+      - &step
+        run: .ci/run "$STEP"
+        env:
+          STEP: ${{ matrix.step }}
+      - name: keep the reports of a failure
+        if: failure()
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: ${{ matrix.step }}
+          path: |
+            chaos-results/
+            test-results/
+          if-no-files-found: ignore
 
   desktop:
+    name: ${{ matrix.step }} on ${{ matrix.os }}
     runs-on: ${{ matrix.os }}
     timeout-minutes: 40
     strategy:
       fail-fast: false
       matrix:
         os: [macos-15, windows-2025]
-    defaults:
-      run:
-        # PowerShell drops the `--` of npm commands.
-        shell: bash
+        step: [demo, test]
     steps:
       - *checkout
       - *node
-      - run: npm ci
-      - run: npm run demo -- --once
-      - if: ${{ !cancelled() }}
-        run: npm test
+      - *step

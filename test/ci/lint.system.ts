@@ -1,11 +1,24 @@
-/** actionlint reads GitHub's workflows, and ShellCheck the scripts in them. Both come from conda-forge. */
+/** actionlint reads GitHub's workflows, and ShellCheck the scripts of CI. Both come from conda-forge. */
 import { spawnSync } from 'node:child_process';
+import { globSync } from 'node:fs';
 import { condaFile, hasMicromamba } from '../support/conda.ts';
+import { needs } from '../support/requirements.ts';
 
-(hasMicromamba() ? describe : describe.skip)('the workflows', () => {
-  it('are well-formed', () => {
-    const args = ['-shellcheck', condaFile('shellcheck=0.11.0', 'bin/shellcheck')];
+const SILENT_SUCCESS = { status: 0, stdout: '', stderr: '' };
+
+needs({ description: 'micromamba', isMet: hasMicromamba() }).describe('the definition of CI', () => {
+  it('has well-formed workflows', () => {
+    const args = ['-shellcheck', installShellCheck()];
     const lint = spawnSync(condaFile('actionlint=1.7.12', 'bin/actionlint'), args, { encoding: 'utf8' });
-    expect(lint).toMatchObject({ status: 0, stdout: '', stderr: '' });
+    expect(lint).toMatchObject(SILENT_SUCCESS);
+  });
+
+  it('has well-formed scripts', () => {
+    const lint = spawnSync(installShellCheck(), globSync('.ci/*'), { encoding: 'utf8' });
+    expect(lint).toMatchObject(SILENT_SUCCESS);
   });
 });
+
+function installShellCheck(): string {
+  return condaFile('shellcheck=0.11.0', 'bin/shellcheck');
+}

@@ -1,6 +1,6 @@
 /**
  * The shell steps of action.yml and gitlab.yml run on a small project, each in a new container. They install the lab
- * from the last commit, and upload nothing. Needs Docker, npm's registry and Debian's.
+ * from the last commit, with Node 20 and npm 10, and upload nothing. Needs Docker, npm's registry and Debian's.
  */
 import { readFileSync } from 'node:fs';
 import { parse } from 'yaml';
@@ -21,12 +21,8 @@ const CASES = [
   },
 ] as const;
 
-const Step = z.object({
-  run: z.string(),
-  env: z.record(z.string(), z.string()).default({}),
-  'working-directory': z.string().default('.'),
-});
-const Action = z.object({ runs: z.object({ steps: z.tuple([Step, Step, z.object({ uses: z.string() })]) }) });
+const Step = z.object({ run: z.string(), env: z.record(z.string(), z.string()) });
+const Action = z.object({ runs: z.object({ steps: z.tuple([Step, z.object({ uses: z.string() })]) }) });
 const Template = z.object({
   '.aethel-chaos': z.object({
     before_script: z.array(z.string()),
@@ -47,14 +43,11 @@ it.each([
 );
 
 async function github(runner: Runner): Promise<void> {
-  const [install, lab] = Action.parse(yamlAt('action.yml')).runs.steps;
+  const [lab] = Action.parse(yamlAt('action.yml')).runs.steps;
   const [action, output] = ['/action', '/tmp/output'];
   // A hosted runner has fetched the action, and has the docker command.
   await runner.must(`git clone --quiet --shared ${REPOSITORY} ${action}; cd ${action}
     git checkout --quiet ${runner.commit}; scripts/bootstrap/docker-engine.sh`);
-  await runner.must(
-    `cd ${filled(install['working-directory'], { 'github.action_path': action })}\n${install.run}`,
-  );
   for (const { inputs, code, verdict } of CASES) {
     const known = Object.fromEntries(
       Object.entries(inputs).map(([name, value]) => [`inputs.${name}`, value]),
@@ -72,7 +65,7 @@ async function github(runner: Runner): Promise<void> {
 
 async function gitlab(runner: Runner): Promise<void> {
   const job = Template.parse(yamlAt('gitlab.yml'))['.aethel-chaos'];
-  // GitLab runs both lists in one shell. Here the lab is installed once for both cases, so its variables are saved.
+  // GitLab runs both lists in one shell. Here the lab is fetched once for both cases, so its variables are saved.
   await runner.must([...job.before_script, 'declare -p lab >/tmp/variables'].join('\n'), {
     AETHEL_LAB_REPOSITORY: `file://${REPOSITORY}`,
     AETHEL_LAB_COMMIT: runner.commit,

@@ -1,9 +1,8 @@
 /** Rules for GitHub's workflows that no linter knows. */
-import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { newDirectory } from '../support/directory.ts';
+import { ONLY_AT_NIGHT } from './definition.ts';
 
 const FOLDER = new URL('../../.github/workflows/', import.meta.url);
 const WORKFLOWS = readdirSync(FOLDER).map((name) => readFileSync(new URL(name, FOLDER), 'utf8'));
@@ -12,7 +11,9 @@ const ACTION = readFileSync(new URL('../../action.yml', import.meta.url), 'utf8'
 /** Others, such as pull_request_target, run on main and so get its secrets, but a pull request sets them off. */
 const TRIGGERS = ['push', 'pull_request', 'schedule', 'workflow_dispatch'];
 const GUARDED_KEY = "${{ github.event_name != 'pull_request' && secrets.EVIDENCE_KEY || '' }}";
+const GUARDED_ENVIRONMENT = "${{ github.event_name == 'pull_request' && 'pull-request' || 'evidence' }}";
 
+const Jobs = z.object({ jobs: z.record(z.string(), z.record(z.string(), z.unknown())) });
 const Workflow = z.object({ on: z.record(z.string(), z.unknown()) });
 
 it('gives no secret to a pull request', () => {
@@ -33,26 +34,16 @@ it('pins every foreign action by its commit', () => {
   expect(used.filter((action) => !/@[0-9a-f]{40}$/.test(action))).toEqual([]);
 });
 
-(process.platform === 'win32' ? describe.skip : describe)('the step that packs the evidence', () => {
-  const Steps = z.array(z.object({ name: z.string().optional(), run: z.string().optional() }));
-  const Jobs = z.object({ jobs: z.record(z.string(), z.object({ steps: Steps })) });
-  const script = WORKFLOWS.flatMap((text) => Object.values(Jobs.parse(parse(text)).jobs))
-    .flatMap(({ steps }) => steps)
-    .find(({ name }) => name === 'evidence pack')?.run;
-
-  it.each([
-    ['passes if verify has judged every run', 0, true],
-    ['passes if its own gate has unsupported runs', 2, true],
-    ['fails if verify refuses the pack', 1, false],
-    ['fails if the lab fails', 3, false],
-  ])('%s', (_, code, passes) => {
-    const standIns = `npm() { if [ "$5" = verify ]; then echo verified; return ${code}; fi; }; openssl() { :; }`;
-    const { status, stdout } = spawnSync('bash', ['-eo', 'pipefail', '-c', `${standIns}\n${script}`], {
-      cwd: newDirectory(),
-      encoding: 'utf8',
-    });
-    expect({ passes: status === 0, stdout }).toEqual({ passes, stdout: 'verified\n' });
-  });
+it('never runs a pull request in the environment that holds the evidence key', () => {
+  const jobs = WORKFLOWS.flatMap((text) => Object.values(Jobs.parse(parse(text)).jobs));
+  const jobsWithKey = jobs.filter((job) =>
+    /EVIDENCE_KEY|"environment":"[^"]*evidence/.test(JSON.stringify(job)),
+  );
+  expect(jobsWithKey).not.toEqual([]);
+  const exposed = jobsWithKey.filter(
+    (job) => job['environment'] !== GUARDED_ENVIRONMENT && job['if'] !== ONLY_AT_NIGHT,
+  );
+  expect(exposed).toEqual([]);
 });
 
 function leaksOf(text: string): readonly string[] {

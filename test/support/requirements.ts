@@ -11,6 +11,9 @@ export interface Requirement {
 const IS_POSIX = process.platform !== 'win32';
 
 export const SIGNALS: Requirement = { description: 'POSIX signals', isMet: IS_POSIX };
+/** The shell's usual tools, such as `mkfifo` and `ulimit`, are included. GNU's additions are not. */
+export const POSIX_SHELL: Requirement = { description: 'a POSIX shell', isMet: IS_POSIX };
+export const LINUX: Requirement = { description: 'Linux', isMet: process.platform === 'linux' };
 
 /**
  * Returns jest's `it` and `describe`, or versions that skip and add the reason to the title.

@@ -1,0 +1,162 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2016 # A step's command is expanded when it runs.
+# The one list of the steps of CI. .ci/run runs them, and the workflows in .github only name them.
+#
+#   step NAME GROUP NEEDS CLAIM COMMAND
+#
+#   GROUP     default: runs in `.ci/run`, in `.ci/run --full`, and on GitHub for each push and pull request
+#             full:    the same, except in `.ci/run`
+#             nightly: runs in `.ci/run --nightly`, and on GitHub at night
+#   NEEDS     what needs.sh installs for the step, in addition to the npm packages
+#   CLAIM     what a pass shows
+#   COMMAND   bash, which stops at the first command that fails; it must not depend on an earlier step
+#
+# test/ci/definition.test.ts fails if the workflows disagree with this list, or if no step runs some system test.
+
+# ---- default -----------------------------------------------------------------------------------------------------
+
+step static default '' 'formatting, types, imports and documents are sound' \
+  'npm run check -- --static'
+step test default test-programs 'every claim holds at small volume' \
+  'npm test'
+step first-start default 'docker namespaces' 'the first compose command works on a new engine' \
+  'run_as_root npm run test:system -- first-start -t "$(has_program micromamba && echo current || echo installed)"'
+step demo default '' 'the tour of the demo passes' \
+  'npm run demo -- --once'
+step browser default browser 'the control room works in a browser' \
+  'npm run test:browser'
+# test/ci/allowed-skips.test.ts keeps each --allow-skip equal to what its backend does not support.
+step gate-simulated default '' 'simulated nodes meet the exact time budgets' \
+  'run_with_evidence gate-simulated --full --cluster simulated --seed "${SEED:-1}" --allow-skip \
+    p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation rollback ledger'
+step gate-quick default docker 'containers pass the four quick scenarios' \
+  'npm run chaos -- --cluster containers ${SEED:+--seed "$SEED"}'
+
+# ---- full --------------------------------------------------------------------------------------------------------
+
+step doctor full docker 'this machine can inject faults' \
+  'npm run chaos -- doctor'
+step gate-containers full docker 'containers pass the whole gate' \
+  'run_with_evidence gate-containers --full --cluster containers ${SEED:+--seed "$SEED"}'
+step gate-processes full '' 'processes pass the whole gate, as far as they support it' \
+  'run_with_evidence gate-processes --full --cluster processes ${SEED:+--seed "$SEED"} --allow-skip \
+    loss clock-jump disk-full power-loss'
+step test-full full test-programs 'the claims hold at full volume: fuzzers, kills, damaged stores, planted bugs' \
+  'npm run test:full'
+step cosign full '' 'cosign, a foreign verifier, accepts an evidence pack' \
+  'use_cosign; npm test -- chaos/pack/cosign'
+step simulations full '' 'twenty simulated nodes keep the promises, and simulated liars harm nobody' \
+  'npm run sim -- swarm --seeds 30 --nodes 20 --seconds 30
+  npm run sim -- swarm --seeds 30 --nodes 20 --seconds 30 --full-mesh-max 16
+  npm run sim -- liars --seeds 200'
+step lint-ci full docker 'the workflows and the scripts of CI are well-formed' \
+  'require_micromamba; npm run test:system -- ci/lint'
+step templates full docker 'action.yml and gitlab.yml work with Node 20 and npm 10' \
+  'npm run test:system -- ci/steps'
+step projects full docker 'the lab judges projects that it does not know' \
+  'npm run test:system -- targets'
+step lab-defects full docker 'the lab notices defects between itself and a target' \
+  'npm run test:system -- lab/defects'
+step target-etcd full docker 'the lab shows what is known of etcd, and that gate is one pack' \
+  'run_with_evidence target-etcd --target targets/etcd/target.yml'
+step package full docker "a release works, and so do the examples of the lab's package" \
+  'require_micromamba; npm run test:system -- package'
+step second-day full docker 'upgrade, scaling and restart lose nothing' \
+  'npm run test:system -- secondday'
+step adversaries full docker 'members that lie harm no honest container' \
+  'npm run test:system -- lab/adversaries -t sound'
+step chart full docker 'Kubernetes accepts the Helm chart' \
+  'require_micromamba; npm run test:system -- kubernetes/chart'
+step ledger-compose full docker 'the ledger pays under compose' \
+  'npm run test:system -- ledger/compose'
+step ledger-model full 'docker model-checker' "no state of the ledger's models spends money twice" \
+  'npm run test:system -- ledger/model'
+step compose-versions full 'docker namespaces' 'the first compose command works on the oldest and installed Compose' \
+  'require_micromamba; run_as_root npm run test:system -- first-start -t "oldest|installed"'
+step documents full 'docker namespaces http-tools' 'the commands of the README, tutorials and guides work' \
+  'run_as_root npm run test:system -- documents'
+step browser-compose full 'docker browser' 'the control room works under compose' \
+  'DEMO=compose npm run test:browser'
+step node-versions full docker 'the npm scripts work with Node 20, 22 and 24, each with its own npm' \
+  'npm run test:system -- platforms/node-versions'
+step wine full 'docker debootstrap' 'under Wine, the launcher works and jest finds the tests' \
+  'run_as_root npm run test:system -- platforms/wine'
+step engines full 'docker namespaces' 'the lab works on a remote engine, rootless Docker, Podman, and in a container' \
+  'run_as_root npm run test:system -- platforms/engines'
+
+# ---- nightly -----------------------------------------------------------------------------------------------------
+
+step random-containers nightly docker 'containers withstand 20 minutes of random faults' \
+  'run_with_evidence random-containers run random --duration 20m --cluster containers'
+step random-processes nightly '' 'processes withstand 20 minutes of random faults' \
+  'run_with_evidence random-processes run random --duration 20m --cluster processes'
+step mutants nightly docker 'the lab catches every sabotaged node' \
+  'npm run test:system -- lab/mutants'
+step weakened-nodes nightly docker 'each adversary harms a node that lacks its defence' \
+  'npm run test:system -- lab/adversaries -t weakened'
+step faults nightly docker 'every fault takes effect and heals' \
+  'npm run test:system -- faults'
+step sweep nightly docker 'a sweep finds the bugs of the shop' \
+  'npm run test:system -- sweep'
+for target in galera lattice nats patroni postgres redis zookeeper; do
+  step "target-$target" nightly docker "the lab shows what is known of $target" \
+    "npm run chaos -- --target targets/$target/target.yml"
+done
+step swarm nightly 'docker namespaces' 'an update of the stack on three engines loses nothing' \
+  'build_old_image aethel/node:old; run_as_root env OLD_IMAGE=aethel/node:old npm run test:system -- swarm'
+step kubelet nightly 'docker namespaces' 'the Helm chart runs on a real kubelet' \
+  'require_micromamba; run_as_root npm run test:system -- kubernetes/cluster'
+step firewalled nightly proxies 'a site works behind an HTTPS-only proxy' \
+  'run_as_root npm test -- test/node/firewalled'
+step image nightly docker 'the image builds, which starts a node' \
+  'build_image .'
+
+# ---- commands of the steps above ---------------------------------------------------------------------------------
+
+# run_with_evidence NAME ARGUMENT...: runs the lab, then signs and verifies chaos-results/NAME.evidence.tar.gz.
+# A failed run gets its pack too.
+run_with_evidence() {
+  local pack=chaos-results/$1.evidence.tar.gz lab_status=0 verify_status=0 signer
+  shift
+  # If the lab ends before it has results, those of an earlier run must not be signed.
+  rm -f "$pack" chaos-results/latest
+  npm run chaos -- "$@" || lab_status=$?
+
+  key_directory=$(mktemp -d)
+  trap 'rm -rf "$key_directory"' EXIT
+  local key=$key_directory/key.pem
+  # The lab creates the key if the file is missing.
+  if [ -n "${EVIDENCE_KEY-}" ]; then (umask 077 && printf '%s\n' "$EVIDENCE_KEY" >"$key"); fi
+  signer=$(npm run --silent chaos -- pack latest --key "$key" --out "$pack" | tail -n 1)
+
+  npm run --silent chaos -- verify "$pack" --trust "$signer" || verify_status=$?
+  # Code 2 means that a run ended early, such as an unsupported one. The lab's own code has already judged that.
+  if [ "$verify_status" -ne 0 ] && [ "$verify_status" -ne 2 ]; then return "$verify_status"; fi
+  return "$lab_status"
+}
+
+# Puts cosign on the PATH. Debian 12 has no package of it.
+use_cosign() {
+  has_program cosign && return 0
+  require_micromamba
+  local prefix=$HOME/.cache/aethel/cosign-3.0.4
+  if [ ! -x "$prefix/bin/cosign" ]; then
+    micromamba create --quiet --yes --prefix "$prefix" --override-channels -c conda-forge cosign=3.0.4
+  fi
+  PATH=$PATH:$prefix/bin
+}
+
+# build_old_image TAG: builds the version of a week ago, or the first one with today's stack file and store format.
+# A version from before the last change of the stack file may refuse one of its settings.
+build_old_image() {
+  local oldest_usable week_old
+  oldest_usable=$(git rev-list -1 HEAD -- compose/stack.yml node/storage/store-format.ts)
+  week_old=$(git rev-list -1 --before='1 week ago' "$oldest_usable..HEAD")
+  git archive "${week_old:-$oldest_usable}" | build_image --tag "$1" -
+}
+
+# build_image ARGUMENT...: runs `docker build`, on the local base image if the machine has no registry.
+build_image() {
+  if has_local_base_image; then set -- --build-arg "BASE_IMAGE=$LOCAL_BASE_IMAGE" "$@"; fi
+  docker build "$@"
+}
