@@ -18,6 +18,8 @@ export async function archive(directory: string, site: string, entries: readonly
   const part = `${file}.${randomUUID()}.part`;
   await writeFile(part, await promisify(gzip)(entries.map(lineOf).join('')), { flush: true });
   await rename(part, file);
+  // Windows cannot flush a directory, and does not need to.
+  if (process.platform === 'win32') return;
   const handle = await open(directory);
   try {
     await handle.sync();

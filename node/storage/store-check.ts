@@ -3,7 +3,7 @@
  * reads it first. A damaged file is set aside under a new name, and never deleted. The node then starts with an empty
  * store that reports its loss, and fetches the records from the members.
  */
-import { execFile } from 'node:child_process';
+import { execFile, type ExecFileException } from 'node:child_process';
 import { closeSync, existsSync, openSync, readdirSync, readSync, renameSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
@@ -16,7 +16,19 @@ const DAMAGED_PREFIX = `${FILE_NAME}.damaged-`;
 /** The child's exit code when LMDB reports damage. */
 const EXIT_DAMAGED = 65;
 /** How LMDB ends on a damaged page. Any other end, such as a kill for lack of memory, says nothing about the file. */
-const CRASHES = new Set(['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE']);
+const CRASH_SIGNALS = new Set(['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE']);
+/** Windows has no signals, and reports the same crashes as exit codes. */
+const WINDOWS_CRASH_CODES = new Map<unknown, string>([
+  [0xc000_0005, 'access violation'],
+  [0xc000_0006, 'in-page error'],
+  [0xc000_0094, 'division by zero'],
+  [0xc000_00fd, 'stack overflow'],
+  [0xc000_0374, 'heap corruption'],
+  // The C runtime aborts with either of the first two codes, and Node with the third.
+  [0xc000_0409, 'abort'],
+  [3, 'abort'],
+  [134, 'abort'],
+]);
 const OUT_OF_MEMORY = /out of memory|bad_alloc|allocation failed/i;
 /** The child prints `opened` first, because LMDB can also crash when it lacks a permission or disk space. */
 const READ_ALL = `
@@ -115,16 +127,24 @@ function readMetaPage(file: string, at: number): { pageBytes: number; transactio
 /** @returns null if the child has read every entry */
 function faultOfPages(dir: string): Promise<string | null> {
   const lmdb = createRequire(import.meta.url).resolve('lmdb');
+  const options = { env: {}, windowsHide: true };
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, ['-e', READ_ALL, lmdb, dir], { env: {} }, (error, stdout, stderr) => {
+    execFile(process.execPath, ['-e', READ_ALL, lmdb, dir], options, (error, stdout, stderr) => {
       if (error === null || stdout === 'opened whole') return resolve(null);
-      const said =
-        /^\w*Error.*/m.exec(stderr)?.[0] ?? (stderr.trim() || error.signal) ?? 'entries are missing';
-      const isDamage = error.code === EXIT_DAMAGED || CRASHES.has(error.signal ?? '');
+      const crash = findCrashName(error);
+      const ending = crash ?? error.signal ?? 'entries are missing';
+      const said = /^\w*Error.*/m.exec(stderr)?.[0] ?? (stderr.trim() || ending);
+      const isDamage = error.code === EXIT_DAMAGED || crash !== undefined;
       if (stdout === 'opened' && isDamage && !OUT_OF_MEMORY.test(stderr))
         return resolve(`LMDB cannot read it (${said.slice(0, 200)})`);
       const detail = `${join(dir, FILE_NAME)} cannot be checked: ${said.slice(0, 200)}`;
       reject(new StorageFailedError({ code: 'UNKNOWN', detail }));
     });
   });
+}
+
+/** Returns how the child crashed, or undefined if it ended in another way. */
+function findCrashName({ code, signal }: ExecFileException): string | undefined {
+  if (process.platform === 'win32') return WINDOWS_CRASH_CODES.get(code);
+  return CRASH_SIGNALS.has(signal ?? '') ? signal : undefined;
 }

@@ -36,7 +36,7 @@ export function replaceFile(file: string, text: string): void {
     const own = statSync(draft);
     if (own.uid !== uid || own.gid !== gid) chownSync(draft, uid, gid);
     chmodSync(draft, mode & 0o777);
-    renameSync(draft, file);
+    renameOver(draft, file, mode);
   } finally {
     rmSync(draft, { force: true });
   }
@@ -64,6 +64,19 @@ export function createFile(file: string, text: string): boolean {
   }
   flushDirectory(dirname(file));
   return true;
+}
+
+/** Windows refuses to replace a read-only file, such as a key with mode 0400, so that attribute is cleared first. */
+function renameOver(draft: string, file: string, mode: number): void {
+  if (process.platform !== 'win32') return renameSync(draft, file);
+
+  chmodSync(file, 0o600);
+  try {
+    renameSync(draft, file);
+  } catch (error) {
+    chmodSync(file, mode & 0o777);
+    throw error;
+  }
 }
 
 /** Errors of file systems without hard links. */
