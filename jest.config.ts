@@ -1,8 +1,23 @@
+import { existsSync } from 'node:fs';
+import path from 'node:path';
 import type { Config } from 'jest';
 import { PATIENT } from './test/patient.ts';
 
 /** Whoever names tests gets them: the patient ones too, and those that `chaos explore` has written. */
 const isPatternGiven = process.argv.slice(2).some((arg) => !arg.startsWith('-'));
+
+const FOLDERS = [
+  'node',
+  'client',
+  'ledger',
+  'sim',
+  'chaos',
+  'dashboard',
+  'bench',
+  'scripts',
+  'test',
+  'resilience',
+];
 
 /**
  * ESM TypeScript through swc; the pinned Node reads this file without a loader.
@@ -30,9 +45,10 @@ const config: Config = {
     '^aethel-chaos/lattice$': '<rootDir>/chaos/lattice/api.ts',
     '^aethel-chaos/jest$': '<rootDir>/chaos/api/jest.ts',
   },
-  testMatch: [
-    '<rootDir>/{node,client,ledger,sim,chaos,dashboard,bench,scripts,test,resilience}/**/*.test.ts',
-  ],
+  // The pattern has no <rootDir>. On Windows, a backslash in that path would escape a following brace or dot.
+  roots: FOLDERS.map((folder) => path.join(import.meta.dirname, folder)).filter(existsSync),
+  testMatch: ['**/*.test.ts'],
+  reporters: ['default', '<rootDir>/test/support/skip-reporter.ts'],
   testPathIgnorePatterns: [
     '/node_modules/',
     ...(isPatternGiven ? [] : [...PATIENT, '<rootDir>/resilience/']),

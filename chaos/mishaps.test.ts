@@ -4,11 +4,11 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
+import { needs, POSIX_SHELL, SIGNALS } from '../test/support/requirements.ts';
 
 const MAIN = fileURLToPath(new URL('lattice/main.ts', import.meta.url));
 const RUN = 'run p2p-cut --cluster simulated --nodes 3 --seed 1';
 const LIMIT_MS = 120_000;
-const onUnix = process.platform === 'win32' ? it.skip : it;
 
 let cwd = '';
 
@@ -56,7 +56,7 @@ it(
   LIMIT_MS,
 );
 
-onUnix(
+needs(POSIX_SHELL).it(
   'keeps the earlier pack if the new one cannot be written',
   () => {
     const out = newDirectory();
@@ -73,7 +73,7 @@ onUnix(
   LIMIT_MS,
 );
 
-onUnix(
+needs(SIGNALS).it(
   'exits with 130 on Ctrl-C although the command goes on to its end',
   () => {
     // The command signals itself at its first line of output. A signal from this process could come too late.
@@ -84,7 +84,7 @@ onUnix(
   LIMIT_MS,
 );
 
-onUnix(
+needs(POSIX_SHELL).it(
   'gives all its output to a slow reader',
   () => {
     // More output than a pipe holds.

@@ -4,12 +4,13 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
-import { isInstalled, startBalancer } from '../test/support/balancer.ts';
+import { checkBalancer, startBalancer } from '../test/support/balancer.ts';
 import { useClosables } from '../test/support/closables.ts';
 import { startLinkedNodes, type LinkedNodes } from '../test/support/linked-nodes.ts';
 import { NodeProcess } from '../test/support/node-process.ts';
 import { volume } from '../test/support/volume.ts';
 import { LatticeClient, type ClientOptions } from './index.ts';
+import { needs } from '../test/support/requirements.ts';
 
 const BUDGET_MS = 90_000;
 const KEYS = [
@@ -38,7 +39,7 @@ beforeAll(async () => {
 afterAll(() => nodes.close());
 
 for (const program of ['nginx', 'haproxy'] as const) {
-  (isInstalled(program) ? describe : describe.skip).each(['/', '/kv/'])(`behind ${program} at %s`, (path) => {
+  needs(checkBalancer(program)).describe.each(['/', '/kv/'])(`behind ${program} at %s`, (path) => {
     const prefix = `${program}${path.length}/`;
 
     it('carries every key unchanged in every call', async () => {
@@ -133,7 +134,7 @@ for (const program of ['nginx', 'haproxy'] as const) {
   });
 }
 
-(isInstalled('nginx') ? it : it.skip)('says so when nginx is told to buffer a watch', async () => {
+needs(checkBalancer('nginx')).it('says so when nginx is told to buffer a watch', async () => {
   const balancer = await startBalancer('nginx', nodes.urls, 'proxy_ignore_headers X-Accel-Buffering;');
   closables.push(balancer);
   const client = new LatticeClient({ endpoints: balancer.url, tryMs: 500, silenceMs: 500 });

@@ -3,11 +3,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
-import { hasOpenssl, throwAwayCa } from '../test/support/throw-away-ca.ts';
+import { throwAwayCa } from '../test/support/throw-away-ca.ts';
 import { volume } from '../test/support/volume.ts';
 import { environment, freePort, NodeProcess, until } from '../test/support/node-process.ts';
 import { talk } from '../test/support/talk.ts';
 import { LatticeClient, LatticeError, type Change, type Json } from './index.ts';
+import { needs, OPENSSL, SIGNALS } from '../test/support/requirements.ts';
 
 const BUDGET_MS = 60_000;
 const TOKEN = '8c1f0b7e5d2a49638fb4c6e07a915d3c';
@@ -131,7 +132,7 @@ describe('the client', () => {
     BUDGET_MS,
   );
 
-  (hasOpenssl() ? it : it.skip)(
+  needs(OPENSSL).it(
     'names a certificate that it does not trust, and knows that nothing was written',
     async () => {
       const server = createServer(throwAwayCa(['IP:127.0.0.1']).server).listen(0, '127.0.0.1');
@@ -180,7 +181,7 @@ describe('the client', () => {
     expect(await lattice.count({ start: 'list/200', end: 'list0' })).toBe(50);
   });
 
-  it(
+  needs(SIGNALS).it(
     'leaves a frozen node, which does not apply the abandoned write when it wakes up',
     async () => {
       const [frozen, other] = [endpoints[2] ?? '', endpoints[1] ?? ''];

@@ -5,6 +5,7 @@ import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { useDirectory } from '../test/support/directory.ts';
 import { ROOT } from './packing.ts';
+import { needs, SIGNALS } from '../test/support/requirements.ts';
 
 const RELEASE = join(ROOT, 'scripts/release.ts');
 const BUDGET_MS = 120_000;
@@ -38,7 +39,7 @@ it(
   BUDGET_MS,
 );
 
-it(
+needs(SIGNALS).it(
   'leaves nothing after Ctrl-C',
   async () => {
     const before = globSync('.release-*', { cwd: ROOT });

@@ -3,8 +3,9 @@ import { readdirSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
 import { newDirectory } from '../../test/support/directory.ts';
 import { Disk } from './disk.ts';
+import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
 
-it.each(['fill', 'writeUnflushed', 'losePower'] as const)(
+needs(POSIX_SHELL).it.each(['fill', 'writeUnflushed', 'losePower'] as const)(
   'refuses to %s when its mount is gone',
   async (action) => {
     const directory = newDirectory();

@@ -17,6 +17,7 @@ import { expectCleanAfterDeath } from '../../test/support/lab/lab-death.ts';
 import { labelsOf } from '../backends/docker/engine.ts';
 import { makeScratchDirectory, writeRunFile } from '../backends/processes/run-file.ts';
 import { clean, cleanEngine } from './clean.ts';
+import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
 
 describe('a lab that is killed in the middle of its faults', () => {
   it.each(['reaper', 'lease'] as const)(
@@ -88,7 +89,7 @@ describe('a run of another machine or PID namespace', () => {
 });
 
 describe('what only has the name of a lab directory', () => {
-  it('is left alone, and named', async () => {
+  needs(SYMBOLIC_LINKS).it('is left alone, and named', async () => {
     const base = mkdtempSync(path.join(os.tmpdir(), 'aethel-lab-mine-'));
     const made = ['notes', 'empty', 'copy', 'link', 'results.tar.gz'].map((name) => `${base}-${name}`);
     const [notes = '', empty = '', copy = '', link = '', archive = ''] = made;

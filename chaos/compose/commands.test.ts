@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../../test/support/directory.ts';
+import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
 
 const MAIN = fileURLToPath(new URL('../lattice/main.ts', import.meta.url));
 const LIMIT_MS = 60_000;
@@ -14,7 +15,7 @@ const SHOP = {
   clients: { port: 'http' },
 };
 
-it(
+needs(POSIX_SHELL).it(
   'gives compose the environment that a run would',
   () => {
     const fields = { steady: { http: 'GET /' }, variables: { memory: '64m' }, env: { MEMORY: '{{memory}}' } };

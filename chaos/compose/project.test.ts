@@ -8,6 +8,7 @@ import { withDisks, withVolumes } from './disks.ts';
 import { withCopiedMounts } from './mounts.ts';
 import { copyOf, Project } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
+import { needs, POSIX_PATHS, SYMBOLIC_LINKS, UNIX_SOCKETS } from '../../test/support/requirements.ts';
 
 const TARGET = {
   name: 'shop',
@@ -92,7 +93,7 @@ describe('the copy of a project', () => {
   const copying = (db: object, more = {}) => refuseUnfit(projectOf({ db }, more), TARGET);
   const bind = (source: string): object => ({ volumes: [{ type: 'bind', source, read_only: true }] });
 
-  it.each([
+  needs(POSIX_PATHS).it.each([
     '/',
     '/run/podman/podman.sock',
     '/run/user/1000',
@@ -115,20 +116,23 @@ describe('the copy of a project', () => {
     );
   });
 
-  it('is refused if a mount with a harmless name is a socket, or a link to the devices', async () => {
-    const directory = mkdtempSync(path.join(os.tmpdir(), 'aethel-project-'));
-    const [socket, link] = [path.join(directory, 'socket'), path.join(directory, 'link')];
-    const server = net.createServer().listen(socket);
-    try {
-      await once(server, 'listening');
-      symlinkSync('/dev', link);
-      for (const source of [socket, link])
-        await expect(copying(bind(source))).rejects.toThrow(`through ${source}`);
-    } finally {
-      server.close();
-      rmSync(directory, { recursive: true, force: true });
-    }
-  });
+  needs(UNIX_SOCKETS, SYMBOLIC_LINKS).it(
+    'is refused if a mount with a harmless name is a socket, or a link to the devices',
+    async () => {
+      const directory = mkdtempSync(path.join(os.tmpdir(), 'aethel-project-'));
+      const [socket, link] = [path.join(directory, 'socket'), path.join(directory, 'link')];
+      const server = net.createServer().listen(socket);
+      try {
+        await once(server, 'listening');
+        symlinkSync('/dev', link);
+        for (const source of [socket, link])
+          await expect(copying(bind(source))).rejects.toThrow(`through ${source}`);
+      } finally {
+        server.close();
+        rmSync(directory, { recursive: true, force: true });
+      }
+    },
+  );
 
   it.each([
     ['cap_add ALL', { cap_add: ['ALL'] }],
@@ -155,7 +159,7 @@ describe('the copy of a project', () => {
     );
   });
 
-  it('may have what ordinary projects have', async () => {
+  needs(POSIX_PATHS).it('may have what ordinary projects have', async () => {
     const sources = ['/etc/localtime', '/dev/null', '/var/lib/shop', '/running', '/run/media/me/usb/shop'];
     const db = {
       privileged: false,
@@ -208,7 +212,7 @@ describe('the host mounts of the copy', () => {
   const binding = (...mounts: object[]): Project =>
     projectOf({ web: { volumes: mounts.map((mount) => ({ type: 'bind', ...mount })) } });
 
-  it('stay if nothing can change them', async () => {
+  needs(POSIX_PATHS).it('stay if nothing can change them', async () => {
     const project = binding({ source: os.tmpdir(), read_only: true }, { source: '/dev/null' });
     expect(await withCopiedMounts(project, copier)).toEqual(project);
   });

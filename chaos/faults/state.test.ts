@@ -9,6 +9,7 @@ import { injectorOf } from '../core/fault-kind.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
+import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
 
 let file = '';
 
@@ -18,7 +19,7 @@ beforeEach(() => {
   writeFileSync(file, 'old');
 });
 
-it('restores the state that the backup saw', async () => {
+needs(POSIX_SHELL).it('restores the state that the backup saw', async () => {
   expect(await isProven('backup')).toBe(true);
   writeFileSync(file, 'new');
   writeFileSync(`${file}.later`, 'new');
@@ -27,34 +28,37 @@ it('restores the state that the backup saw', async () => {
   expect(() => readFileSync(`${file}.later`)).toThrow('ENOENT');
 });
 
-it('does not prove a restore without a backup, or one that loses nothing', async () => {
+needs(POSIX_SHELL).it('does not prove a restore without a backup, or one that loses nothing', async () => {
   expect(await isProven('restore')).toBe(false);
   expect(readFileSync(file, 'utf8')).toBe('old');
   await isProven('backup');
   expect(await isProven('restore')).toBe(false);
 });
 
-it('proves a wipe only if there was state', async () => {
+needs(POSIX_SHELL).it('proves a wipe only if there was state', async () => {
   expect(await isProven('wipe')).toBe(true);
   expect(() => readFileSync(file)).toThrow('ENOENT');
   expect(await isProven('wipe')).toBe(false);
 });
 
-it.each(['torn', 'flipped'] as const)('gives a %s file back only to a node that refuses it', async (how) => {
-  const spec = { kind: 'corrupt', nodes: ['a'], how, seed: 1 } as const;
-  const picky = faultOf(spec, () => {
-    if (readFileSync(file, 'utf8') !== 'old') throw new NodeStartError('a', 'damaged', '');
-  });
-  await picky.inject();
-  expect(await picky.evidence()).toMatchObject({ ok: true });
-  expect(await picky.heal()).toMatchObject({
-    checks: [{ claim: 'a runs again' }, { claim: expect.stringContaining('refused to start') }],
-  });
-  const careless = faultOf(spec);
-  await careless.inject();
-  expect(await careless.heal()).toMatchObject({ checks: [{ claim: 'a runs again' }] });
-  expect(readFileSync(file, 'utf8')).not.toBe('old');
-});
+needs(POSIX_SHELL).it.each(['torn', 'flipped'] as const)(
+  'gives a %s file back only to a node that refuses it',
+  async (how) => {
+    const spec = { kind: 'corrupt', nodes: ['a'], how, seed: 1 } as const;
+    const picky = faultOf(spec, () => {
+      if (readFileSync(file, 'utf8') !== 'old') throw new NodeStartError('a', 'damaged', '');
+    });
+    await picky.inject();
+    expect(await picky.evidence()).toMatchObject({ ok: true });
+    expect(await picky.heal()).toMatchObject({
+      checks: [{ claim: 'a runs again' }, { claim: expect.stringContaining('refused to start') }],
+    });
+    const careless = faultOf(spec);
+    await careless.inject();
+    expect(await careless.heal()).toMatchObject({ checks: [{ claim: 'a runs again' }] });
+    expect(readFileSync(file, 'utf8')).not.toBe('old');
+  },
+);
 
 async function isProven(kind: 'wipe' | 'backup' | 'restore'): Promise<boolean> {
   const fault = faultOf({ kind, nodes: ['a'] });

@@ -5,11 +5,9 @@ import path from 'node:path';
 import { loadKey } from './key.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { simulatedPack } from '../../test/support/lab/simulated-pack.ts';
+import { checkProgram, needs } from '../../test/support/requirements.ts';
 
-const hasCosign = spawnSync('cosign', ['version']).status === 0;
-if (!hasCosign) process.stderr.write('no cosign here: it does not check the signature of a pack\n');
-
-(hasCosign ? it : it.skip)(
+needs(checkProgram('cosign', ['version'])).it(
   'cosign verifies the manifest, but not with another key or after a change',
   () => {
     const cwd = newDirectory();

@@ -1,6 +1,6 @@
 import { createHash, generateKeyPairSync, sign } from 'node:crypto';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import fc from 'fast-check';
@@ -11,6 +11,8 @@ import { Manifest, MANIFEST_FORM, renderManifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './open.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { checkProgram, FILE_MODES, needs, OPENSSL, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 const RUN = { run: 'run-1', verdict: 'pass', environment: { commit: 'c'.repeat(40), dirty: false } } as const;
 const FILES = {
@@ -31,7 +33,7 @@ beforeAll(() => {
   mkdirSync(path.join(run, 'below'), { recursive: true });
   for (const [name, text] of Object.entries(FILES)) writeFileSync(path.join(run, name), text);
   writeFileSync(path.join(run, 'below', 'results.json'), 'deeper');
-  symlinkSync('/etc/hostname', path.join(run, 'link.json'));
+  if (SYMBOLIC_LINKS.isMet) symlinkSync('/etc/hostname', path.join(run, 'link.json'));
   key = loadKey(path.join(place, 'keys', 'key.pem'));
   packFile = path.join(place, 'run.tar.gz');
   writePack(run, RUN, key, packFile);
@@ -53,7 +55,7 @@ describe('an evidence pack', () => {
       expect(readFileSync(path.join(directory, name), 'utf8')).toBe(text);
   });
 
-  it('can be checked with tar and openssl alone', () => {
+  needs(checkProgram('tar'), OPENSSL).it('can be checked with tar and openssl alone', () => {
     const directory = fresh();
     execFileSync('tar', ['xzf', packFile, '-C', directory], { stdio: 'ignore' });
     const said = execFileSync(
@@ -176,7 +178,7 @@ describe('the key', () => {
     const file = path.join(place, 'once', 'key.pem');
     const first = loadKey(file);
     expect(first.isNew).toBe(true);
-    expect(statSync(file).mode & 0o777).toBe(0o600);
+    expectFileMode(file, 0o600);
     expect(loadKey(file)).toMatchObject({ isNew: false, fingerprint: first.fingerprint });
   });
 
@@ -190,7 +192,7 @@ describe('the key', () => {
     expect(String(seen)).toBe('.aethel/.gitignore\n.gitignore\nkept\n');
   });
 
-  it('is refused when others can read it, or when it is none', () => {
+  needs(FILE_MODES).it('is refused when others can read it, or when it is none', () => {
     const open = path.join(place, 'open.pem');
     writeFileSync(open, 'x', { mode: 0o644 });
     expect(() => loadKey(open)).toThrow('can be read by others');

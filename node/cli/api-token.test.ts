@@ -1,7 +1,8 @@
-import { readFileSync, statSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { makeTokenFile } from './api-token.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 it('makes a token once, and takes another one where the environment has it', () => {
   const file = join(newDirectory(), 'api.token');
@@ -19,7 +20,7 @@ it('makes a token once, and takes another one where the environment has it', () 
     'kept',
   ]);
   expect(token()).toBe(own.AETHEL_API_TOKEN);
-  expect(statSync(file).mode & 0o777).toBe(0o400);
+  expectFileMode(file, 0o400);
   expect(() => makeTokenFile(file, { AETHEL_API_TOKEN: 'changeme-changeme' })).toThrow('can be guessed');
   expect(token()).toBe(own.AETHEL_API_TOKEN);
 });

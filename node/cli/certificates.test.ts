@@ -3,6 +3,7 @@ import { lstatSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from
 import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { initTls } from './certificates.ts';
+import { needs, POSIX_SHELL, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
 
 it('makes one authority if several commands start at once', async () => {
   const authority = newDirectory();
@@ -11,8 +12,8 @@ it('makes one authority if several commands start at once', async () => {
     expect(readFileSync(join(authority, 'authority.pem'), 'utf8')).toContain(readFileSync(ca, 'utf8'));
 });
 
-(process.platform === 'win32' ? describe.skip : describe)('on Unix', () => {
-  it('replaces neither a symbolic link nor its target', async () => {
+describe('a place that is no regular file, or a full disk', () => {
+  needs(SYMBOLIC_LINKS).it('replaces neither a symbolic link nor its target', async () => {
     const [out, real] = [newDirectory(), join(newDirectory(), 'real.pem')];
     writeFileSync(real, 'old');
     symlinkSync(real, join(out, 'node.pem'));
@@ -20,14 +21,14 @@ it('makes one authority if several commands start at once', async () => {
     expect(readFileSync(join(out, 'node.pem'), 'utf8')).toBe('old');
   });
 
-  it('does not replace a named pipe', async () => {
+  needs(POSIX_SHELL).it('does not replace a named pipe', async () => {
     const out = newDirectory();
     execFileSync('mkfifo', [join(out, 'node.pem')]);
     await expect(initTls(newDirectory(), out, [])).rejects.toThrow('not a regular file');
     expect(lstatSync(join(out, 'node.pem')).isFIFO()).toBe(true);
   });
 
-  it.each(['tls init --authority . --out .', 'token add ada read --file tokens'])(
+  needs(POSIX_SHELL).it.each(['tls init --authority . --out .', 'token add ada read --file tokens'])(
     '%s leaves no empty file if it cannot write',
     (command) => {
       const cwd = newDirectory();

@@ -8,6 +8,7 @@ import { BackupDraft } from '../backup/draft.ts';
 import { EXIT } from '../errors.ts';
 import type { Call } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
+import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
 
 const GOOD = testBackup();
 const DIGEST_BYTES = 32;
@@ -42,7 +43,7 @@ it('saves and prints a good backup', async () => {
     expect(readBackup(bytes).note).toEqual(readBackup(GOOD).note);
 });
 
-it('replaces nothing but a regular file', async () => {
+needs(SYMBOLIC_LINKS).it('replaces nothing but a regular file', async () => {
   const directory = newDirectory();
   const link = join(directory, 'stdout');
   symlinkSync('elsewhere', link);

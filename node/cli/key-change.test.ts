@@ -5,6 +5,8 @@ import { newDirectory } from '../../test/support/directory.ts';
 import { fingerprintOf } from '../config/key-file.ts';
 import { KeygenError } from '../errors.ts';
 import { changeKey, type KeyStep } from './key-change.ts';
+import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 const OLD = fingerprintOf(Buffer.from(CLUSTER_KEY, 'hex'));
 
@@ -47,13 +49,13 @@ it.each<[KeyStep, readonly KeyStep[], string]>([
   expect(readFileSync(file, 'utf8')).toBe(text);
 });
 
-it('keeps the permissions, follows links, and leaves no other file', async () => {
+needs(SYMBOLIC_LINKS).it('keeps the permissions, follows links, and leaves no other file', async () => {
   const link = join(directory, 'link');
   symlinkSync(file, link);
   chmodSync(file, 0o440);
   await changeKey('add', link, 0);
   expect(readFileSync(file, 'utf8')).toContain('accept');
-  expect(statSync(file).mode & 0o777).toBe(0o440);
+  expectFileMode(file, 0o440);
   expect(readdirSync(directory).toSorted()).toEqual(['cluster.key', 'link']);
 });
 

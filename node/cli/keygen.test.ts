@@ -1,10 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { KeygenError } from '../errors.ts';
 import { makeKeyFile } from './keygen.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
 
@@ -20,7 +22,7 @@ it('makes a key once, which nobody else may read', () => {
   expect(makeKeyFile(file)).toBe('made');
   const key = readFileSync(file, 'utf8');
   expect(key).toMatch(/^[0-9a-f]{64}\n$/);
-  expect(statSync(file).mode & 0o777).toBe(0o400);
+  expectFileMode(file, 0o400);
   expect(makeKeyFile(file)).toBe('kept');
   expect(readFileSync(file, 'utf8')).toBe(key);
   expect(readdirSync(directory)).toEqual(['cluster.key']);
@@ -41,7 +43,7 @@ it.each([
 
 it('creates the directory, for its owner only', () => {
   expect(makeKeyFile(join(directory, 'new', 'cluster.key'))).toBe('made');
-  expect(statSync(join(directory, 'new')).mode & 0o777).toBe(0o700);
+  expectFileMode(join(directory, 'new'), 0o700);
 });
 
 it('refuses what is no file, and a directory that cannot be there', () => {
@@ -50,7 +52,7 @@ it('refuses what is no file, and a directory that cannot be there', () => {
   expect(() => makeKeyFile(join(file, 'cluster.key'))).toThrow('cannot write');
 });
 
-it('leaves nothing where nothing can be written, and makes one once it can', () => {
+needs(POSIX_SHELL).it('leaves nothing where nothing can be written, and makes one once it can', () => {
   // The process takes no harm of SIGXFSZ, so a write beyond the limit fails as one to a full disk does. Node stores its
   // compile cache after it has given its signal handlers back, so the limit would end it then: no cache here.
   const limited = spawnSync(

@@ -1,4 +1,4 @@
-import { chmodSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { CLOSED, disk, type Files } from '../config/exposure.ts';
@@ -6,6 +6,7 @@ import { readTokens } from '../config/token-file.ts';
 import { TokenError } from '../errors.ts';
 import { rightsOf, type Rights } from '../http/auth/tokens.ts';
 import { runToken } from './token-command.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 let file: string;
 beforeEach(() => {
@@ -15,7 +16,7 @@ beforeEach(() => {
 it('makes tokens that nodes accept, until they are revoked', () => {
   const billing = runToken(['add', 'billing', 'read', 'write:bills/', 'write:dues/'], file);
   const operator = runToken(['add', 'anna', 'operate'], file);
-  expect(statSync(file).mode & 0o777).toBe(0o400);
+  expectFileMode(file, 0o400);
   expect(readFileSync(file, 'utf8')).not.toContain(billing.slice(-43));
   const write = ['bills/', 'dues/'];
   expect(rightsIn(billing)).toEqual({ read: ['', ...write], write, operate: false, holder: 'billing' });

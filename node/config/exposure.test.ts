@@ -2,6 +2,7 @@ import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { disk, exposureOf } from './exposure.ts';
+import { FILE_MODES, needs } from '../../test/support/requirements.ts';
 
 const EXT4 = 0xef53;
 const TMPFS = 0x01021994;
@@ -22,7 +23,7 @@ it.each([
   expect(exposureOf({ mode: 0o100_000 + mode, uid, gid }, fileSystem).is).toBe(is);
 });
 
-it('reads the permissions of a file', () => {
+needs(FILE_MODES).it('reads the permissions of a file', () => {
   const file = join(newDirectory(), 'key');
   writeFileSync(file, 'x');
   chmodSync(file, 0o606);

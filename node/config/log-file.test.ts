@@ -1,4 +1,5 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { checkLogFile, prepareLogFile } from './log-file.ts';
 import { newDirectory } from '../../test/support/directory.ts';
@@ -11,8 +12,8 @@ beforeEach(() => {
   mkdirSync(join(directory, 'directory'));
 });
 
-it.each(['file', 'new', 'directory/new', 'new/newer/newest', '/dev/null'])('accepts the path %s', (name) => {
-  const path = name.startsWith('/') ? name : join(directory, name);
+it.each(['file', 'new', 'directory/new', 'new/newer/newest', devNull])('accepts the path %s', (name) => {
+  const path = name === devNull ? name : join(directory, name);
   const before = readdirSync(directory);
   expect(checkLogFile(path)).toBeNull();
   expect(readdirSync(directory)).toEqual(before);

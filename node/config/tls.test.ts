@@ -1,12 +1,13 @@
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
-import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../test/support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../test/support/throw-away-ca.ts';
 import { inspectConfig } from './config.ts';
 import { CLOSED, type Exposure } from './exposure.ts';
+import { needs, OPENSSL } from '../../test/support/requirements.ts';
 
 const CERT = { AETHEL_TLS_CERT_FILE: 'cert' };
 const KEY = { AETHEL_TLS_KEY_FILE: 'key' };
 
-(hasOpenssl() ? describe : describe.skip)('the files of TLS', () => {
+needs(OPENSSL).describe('the files of TLS', () => {
   let [ca, other]: (ThrowAwayCa | null)[] = [null, null];
   beforeAll(() => {
     [ca, other] = [throwAwayCa(['IP:127.0.0.1']), throwAwayCa(['IP:127.0.0.1'])];

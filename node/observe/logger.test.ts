@@ -5,6 +5,7 @@ import type { LoggerOptions, NodeLogger } from './logger.ts';
 import { FakeDestination } from '../../test/support/fake-destination.ts';
 import { eventually } from '../../test/support/http-client.ts';
 import { newDirectory } from '../../test/support/directory.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 describe('pretty lines', () => {
   it('have the tag before the message and the fields after it', async () => {
@@ -169,7 +170,7 @@ describe('a log file', () => {
     expect(kept).toEqual(Array.from(kept, (_, i) => 50 - kept.length + i));
     expect(statSync(`${file}.old`).size).toBeGreaterThanOrEqual(1_000);
     expect(statSync(`${file}.old`).size + statSync(file).size).toBeLessThan(2_400);
-    if (process.platform !== 'win32') expect(statSync(file).mode & 0o777).toBe(0o600);
+    expectFileMode(file, 0o600);
   });
 
   it('that cannot be renamed goes on growing', async () => {

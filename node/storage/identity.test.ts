@@ -1,8 +1,9 @@
-import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { useDirectory } from '../../test/support/directory.ts';
 import { loadOrCreateIdentity } from './identity.ts';
 import { IdentityError } from '../errors.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 describe('the identity of a node', () => {
   let parent: string;
@@ -22,8 +23,8 @@ describe('the identity of a node', () => {
   it('is readable by its owner alone, and leaves nothing else behind', async () => {
     await loadOrCreateIdentity(dir);
     const file = join(dir, 'identity.key');
-    expect((await stat(file)).mode & 0o777).toBe(0o600);
-    expect((await stat(dir)).mode & 0o777).toBe(0o700);
+    expectFileMode(file, 0o600);
+    expectFileMode(dir, 0o700);
     expect(await readFile(file)).toHaveLength(32);
     expect(await readdir(dir)).toEqual(['identity.key']);
   });

@@ -1,12 +1,12 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdir, open as openFile, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, open as openFile, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { open } from 'lmdb';
 import { LmdbStorage } from './lmdb-storage.ts';
-import { itInFull, volume } from '../../test/support/volume.ts';
+import { FULL_VOLUME, volume } from '../../test/support/volume.ts';
 import { useDirectory } from '../../test/support/directory.ts';
 import {
   StorageCorruptError,
@@ -14,6 +14,8 @@ import {
   StorageFormatError,
   StorageLockedError,
 } from '../errors.ts';
+import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 const WITHOUT_ROOM = fileURLToPath(new URL('../../test/support/storage-full.ts', import.meta.url));
 const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
@@ -88,7 +90,7 @@ describe('LmdbStorage', () => {
 
   it('creates its directory for the owner alone', async () => {
     const storage = await LmdbStorage.open(dir);
-    expect((await stat(dir)).mode & 0o777).toBe(0o700);
+    expectFileMode(dir, 0o700);
     await storage.close();
   });
 
@@ -319,7 +321,7 @@ describe('LmdbStorage', () => {
     });
   });
 
-  it('fails the batches that found no room, and stays readable', async () => {
+  needs(POSIX_SHELL).it('fails the batches that found no room, and stays readable', async () => {
     // A limit on the size of files stands in for a full disk.
     const blocks = 1_000;
     const child = spawn(
@@ -342,7 +344,7 @@ describe('LmdbStorage', () => {
     await storage.close();
   });
 
-  itInFull(
+  needs(FULL_VOLUME, POSIX_SHELL).it(
     'lives through thousands of writes that find no room, of which LMDB would die',
     async () => {
       const args = [

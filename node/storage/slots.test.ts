@@ -1,12 +1,14 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { acquireSlot, type Slot } from './slots.ts';
 import { newDirectory } from '../../test/support/directory.ts';
-import { itInFull } from '../../test/support/volume.ts';
+import { FULL_VOLUME } from '../../test/support/volume.ts';
 import { StorageFailedError } from '../errors.ts';
+import { BYTE_RANGE_LOCKS, needs, SIGNALS } from '../../test/support/requirements.ts';
+import { expectFileMode } from '../../test/support/file-mode.ts';
 
 const TAKER = fileURLToPath(new URL('../../test/support/slot-taker.ts', import.meta.url));
 
@@ -47,7 +49,7 @@ describe('slots', () => {
     return child;
   };
 
-  it('are taken lowest first, each once', async () => {
+  needs(BYTE_RANGE_LOCKS).it('are taken lowest first, each once', async () => {
     expect((await take()).number).toBe(0);
     expect((await take()).number).toBe(1);
     held[0]?.release();
@@ -55,20 +57,20 @@ describe('slots', () => {
     expect((await take()).number).toBe(2);
   });
 
-  it('are directories for the user alone', async () => {
+  needs(BYTE_RANGE_LOCKS).it('are directories for the user alone', async () => {
     const slot = await take();
     expect(slot.dir).toBe(join(dir, 'slot-0'));
-    expect(statSync(slot.dir).mode & 0o777).toBe(0o700);
+    expectFileMode(slot.dir, 0o700);
   });
 
-  it('say whether they hold state, and which others do', async () => {
+  needs(BYTE_RANGE_LOCKS).it('say whether they hold state, and which others do', async () => {
     leave(0, 2);
     expect(await take(0)).toMatchObject({ number: 0, isNew: false, others: [other(2)] });
     expect(await take()).toMatchObject({ number: 2, isNew: false, others: [other(0)] });
     expect(await take()).toMatchObject({ number: 1, isNew: true, others: [other(0), other(2)] });
   });
 
-  it('go to the replica of their number', async () => {
+  needs(BYTE_RANGE_LOCKS).it('go to the replica of their number', async () => {
     leave(0, 1, 2);
     expect((await take(2)).number).toBe(2);
     expect((await take(0)).number).toBe(0);
@@ -76,12 +78,15 @@ describe('slots', () => {
     expect((await take(0)).number).toBe(3);
   });
 
-  it('with state are taken by a new replica when nobody else comes for them', async () => {
-    leave(0, 1);
-    expect(await take(6)).toMatchObject({ number: 0, isNew: false });
-  });
+  needs(BYTE_RANGE_LOCKS).it(
+    'with state are taken by a new replica when nobody else comes for them',
+    async () => {
+      leave(0, 1);
+      expect(await take(6)).toMatchObject({ number: 0, isNew: false });
+    },
+  );
 
-  it('go to a replica without a number by their last write', async () => {
+  needs(BYTE_RANGE_LOCKS).it('go to a replica without a number by their last write', async () => {
     leave(0, 1, 2);
     for (const [number, seconds] of [100, 300, 200].entries()) {
       const file = join(dir, `slot-${number}`, 'store', 'data.mdb');
@@ -92,14 +97,17 @@ describe('slots', () => {
     expect([await take(), await take(), await take()].map(({ number }) => number)).toEqual([1, 2, 0]);
   });
 
-  it('with state are left to their previous owners by a replica that starts earlier', async () => {
-    leave(0, 1);
-    const newcomer = acquireSlot({ dir, place: 2, patienceMs: 20_000 });
-    expect((await take(1)).number).toBe(1);
-    expect((await take(0)).number).toBe(0);
-    held.push(await newcomer);
-    expect(held.at(-1)).toMatchObject({ number: 2, isNew: true });
-  });
+  needs(BYTE_RANGE_LOCKS).it(
+    'with state are left to their previous owners by a replica that starts earlier',
+    async () => {
+      leave(0, 1);
+      const newcomer = acquireSlot({ dir, place: 2, patienceMs: 20_000 });
+      expect((await take(1)).number).toBe(1);
+      expect((await take(0)).number).toBe(0);
+      held.push(await newcomer);
+      expect(held.at(-1)).toMatchObject({ number: 2, isNew: true });
+    },
+  );
 
   it('need a directory that can be created', async () => {
     writeFileSync(join(parent, 'file'), '');
@@ -107,7 +115,7 @@ describe('slots', () => {
     await expect(taken).rejects.toMatchObject({ constructor: StorageFailedError });
   });
 
-  itInFull(
+  needs(FULL_VOLUME, BYTE_RANGE_LOCKS).it(
     'are taken by twenty processes at once, one each',
     async () => {
       const said = await Promise.all(Array.from({ length: 20 }, () => saidBy(start())));
@@ -116,16 +124,20 @@ describe('slots', () => {
     60_000,
   );
 
-  it('are free once their holder was killed, but not while it is frozen', async () => {
-    const [first, second] = [start('0', 'state'), start('1', 'state')];
-    await Promise.all([saidBy(first), saidBy(second)]);
-    second.kill('SIGSTOP');
-    await end(first, 'SIGKILL');
-    expect(await take()).toMatchObject({ number: 0, isNew: false });
-    expect((await take()).number).toBe(2);
-    await end(second, 'SIGKILL');
-    expect((await take()).number).toBe(1);
-  }, 60_000);
+  needs(BYTE_RANGE_LOCKS, SIGNALS).it(
+    'are free once their holder was killed, but not while it is frozen',
+    async () => {
+      const [first, second] = [start('0', 'state'), start('1', 'state')];
+      await Promise.all([saidBy(first), saidBy(second)]);
+      second.kill('SIGSTOP');
+      await end(first, 'SIGKILL');
+      expect(await take()).toMatchObject({ number: 0, isNew: false });
+      expect((await take()).number).toBe(2);
+      await end(second, 'SIGKILL');
+      expect((await take()).number).toBe(1);
+    },
+    60_000,
+  );
 });
 
 function other(number: number): unknown {

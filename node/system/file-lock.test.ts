@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { lockFile, tryLock } from './file-lock.ts';
 import { runToken } from '../cli/token-command.ts';
+import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
 
 let directory: string;
 let file: string;
@@ -16,7 +17,7 @@ beforeEach(() => {
 });
 afterEach(() => children.splice(0).forEach((child) => child.kill('SIGKILL')));
 
-it('admits one holder, also through a link, and leaves no file', () => {
+needs(SYMBOLIC_LINKS).it('admits one holder, also through a link, and leaves no file', () => {
   writeFileSync(file, '');
   symlinkSync(file, join(directory, 'link'));
   const release = lockFile(file, 0);

@@ -5,6 +5,7 @@ import { newDirectory } from '../support/directory.ts';
 import { blocksOf } from '../support/fenced-blocks.ts';
 import { GUIDES, TESTED_ELSEWHERE } from './guides.ts';
 import { stepsOf } from './steps.ts';
+import { needs, POSIX_SHELL } from '../support/requirements.ts';
 
 it('follows every guide that has a command of the node', () => {
   const guides = globSync('docs/how-to/*.md')
@@ -29,7 +30,7 @@ it('has no command that names compose files for the project of the guides', () =
 describe('compose/enable.sh', () => {
   const OWN = 'docker-compose.override.yml';
 
-  it('adds each overlay once, before the user’s file, and keeps the other lines', () => {
+  needs(POSIX_SHELL).it('adds each overlay once, before the user’s file, and keeps the other lines', () => {
     const { cwd, enable } = checkout({
       '.env': `A='$x y'\nCOMPOSE_FILE="docker-compose.yml:mine.yml"\nB=2`,
       [OWN]: '# mine',
@@ -40,7 +41,7 @@ describe('compose/enable.sh', () => {
     expect(read(`${cwd}/${OWN}`)).toBe('# mine');
   });
 
-  it.each([
+  needs(POSIX_SHELL).it.each([
     [{}, OWN],
     [{ 'compose.override.yaml': '' }, 'compose.override.yaml'],
   ])('with %j keeps %s in use', (files, own) => {
@@ -50,7 +51,7 @@ describe('compose/enable.sh', () => {
     expect(globSync('*.override.*', { cwd })).toEqual([own]);
   });
 
-  it('changes nothing for an unknown name, or if the shell would hide the result', () => {
+  needs(POSIX_SHELL).it('changes nothing for an unknown name, or if the shell would hide the result', () => {
     const { cwd, env, enable } = checkout({ '.env': 'A=1\n' });
     expect(enable('tls', 'ssl')).toBe(2);
     env['COMPOSE_FILE'] = 'docker-compose.yml';

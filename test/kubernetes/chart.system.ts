@@ -2,12 +2,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
-import { hasMicromamba } from '../support/conda.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startApiServer, type ApiServer } from './api-server.ts';
 import { CHART, helm, MANIFESTS } from './chart.ts';
 import { Daemons } from './daemons.ts';
 import { VERSIONS } from './tools.ts';
+import { checkProgram, needs } from '../support/requirements.ts';
 
 const HEADER = '# Rendered from chart/ by `UPDATE=1 npm run test:system -- kubernetes/chart -t manifests`.';
 const EVERY_OPTION = `--values=${import.meta.dirname}/every-option.yaml`;
@@ -37,7 +37,7 @@ const StatefulSet = z.object({
   }),
 });
 
-const describeWithTools = hasMicromamba() ? describe : describe.skip;
+const describeWithTools = needs(checkProgram('micromamba')).describe;
 
 describeWithTools('the chart', () => {
   it.each(VALUES)('passes helm lint with %s', async (_, values) => {

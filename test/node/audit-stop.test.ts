@@ -71,7 +71,7 @@ it(
 async function slowNode() {
   const slowDisk = join(newDirectory(), 'slow-disk.cjs');
   writeFileSync(slowDisk, SLOW_DISK);
-  const started = await startedNode(nodes, { NODE_OPTIONS: `--require ${slowDisk}` });
+  const started = await startedNode(nodes, { NODE_OPTIONS: `--require ${JSON.stringify(slowDisk)}` });
   await started.node.says('LATTICE READY', BUDGET_MS);
   return started;
 }

@@ -10,13 +10,14 @@ import { useClosables } from '../support/closables.ts';
 import { expectDegraded, untilMended } from '../support/degraded.ts';
 import { newDirectory } from '../support/directory.ts';
 import { freePort, NodeProcess } from '../support/node-process.ts';
-import { hasOpenssl, throwAwayCa } from '../support/throw-away-ca.ts';
+import { throwAwayCa } from '../support/throw-away-ca.ts';
+import { needs, OPENSSL, SIGNALS } from '../support/requirements.ts';
 
 const BUDGET_MS = 20_000;
 const nodes = useClosables<NodeProcess>();
 type Spoil = (good: string) => string | Buffer;
 
-(hasOpenssl() && process.platform !== 'win32' ? describe : describe.skip)('a reload', () => {
+needs(OPENSSL, SIGNALS).describe('a reload', () => {
   it.each<[string, string, Spoil]>([
     ['half a chain', 'TLS_CERT', (good) => good + good.slice(0, 300)],
     ['a chain that ends in its first line', 'TLS_CERT', (good) => `${good}---`],

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { useClosables } from '../support/closables.ts';
 import { freePort, NodeProcess, startedNode, until, type StartedNode } from '../support/node-process.ts';
 import { volume } from '../support/volume.ts';
+import { needs, SIGNALS } from '../support/requirements.ts';
 
 const nodes = useClosables<NodeProcess>();
 const STATE = '/api/lattice/state';
@@ -11,7 +12,7 @@ const KEYS = volume(10_000, 60_000);
 const REFUSED = { status: 503, type: 'urn:aethel:problem:catching-up' };
 const CREATE_ONLY = { 'if-none-match': '*' };
 
-it.each(['true', 'false'])(
+needs(SIGNALS).it.each(['true', 'false'])(
   'two newcomers that know each other have all keys when they are first ready (P2P: %s)',
   async (AETHEL_P2P_ENABLED) => {
     const lungs = { AETHEL_P2P_ENABLED, AETHEL_P2P_LISTEN: '/ip4/127.0.0.1/tcp/0' };

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { CLUSTER_KEY } from '../support/cluster-keys.ts';
 import { freePort, startedNode, type NodeProcess, type StartedNode } from '../support/node-process.ts';
+import { needs, POSIX_SHELL, SIGNALS } from '../support/requirements.ts';
 
 const MAIN = process.env['BUILT_NODE'] ?? '';
 const TOKEN = 'a3f09c1d7e5b4486';
@@ -56,29 +57,35 @@ it('writes a value that expires after the time that it is given', () => {
   expect(aethel(['put', 'brief', 'x', '--ttl', '2']).status).toBe(2);
 }, 120_000);
 
-it('watches keys, also over a restart of the node, until it is told to stop', async () => {
-  aethel(['put', 'seen/before', '1']);
-  const env = { AETHEL_API_TOKEN: TOKEN };
-  const watch = spawn(process.execPath, [MAIN, 'watch', '--prefix', 'seen/', '--all', '--at', url], { env });
-  let text = '';
-  watch.stdout.on('data', (chunk: Buffer) => (text += chunk.toString()));
-  const reads = (expected: string): Promise<true | null> =>
-    poll(async () => (text === expected ? true : null), { everyMs: 20, budgetMs: 60_000 });
-  const before = 'snapshot\nput\tseen/before\t"1"\n';
-  expect(await reads(before)).toBe(true);
-  aethel(['put', 'unseen', '1']);
-  aethel(['put', 'seen/later', '{"a":-0}', '--as', 'json']);
-  aethel(['del', 'seen/before']);
-  aethel(['put', 'seen/brief', '1', '--ttl', '2s']);
-  const later = 'put\tseen/later\t{"a":-0}\n';
-  const changes = `${later}delete\tseen/before\nput\tseen/brief\t"1"\ndelete\tseen/brief\texpired\n`;
-  expect(await reads(before + changes)).toBe(true);
-  await started.node.halt();
-  started.node.start(started.env);
-  expect(await reads(`${before}${changes}snapshot\n${later}`)).toBe(true);
-  watch.kill('SIGINT');
-  await once(watch, 'exit');
-}, 200_000);
+needs(SIGNALS).it(
+  'watches keys, also over a restart of the node, until it is told to stop',
+  async () => {
+    aethel(['put', 'seen/before', '1']);
+    const env = { AETHEL_API_TOKEN: TOKEN };
+    const watch = spawn(process.execPath, [MAIN, 'watch', '--prefix', 'seen/', '--all', '--at', url], {
+      env,
+    });
+    let text = '';
+    watch.stdout.on('data', (chunk: Buffer) => (text += chunk.toString()));
+    const reads = (expected: string): Promise<true | null> =>
+      poll(async () => (text === expected ? true : null), { everyMs: 20, budgetMs: 60_000 });
+    const before = 'snapshot\nput\tseen/before\t"1"\n';
+    expect(await reads(before)).toBe(true);
+    aethel(['put', 'unseen', '1']);
+    aethel(['put', 'seen/later', '{"a":-0}', '--as', 'json']);
+    aethel(['del', 'seen/before']);
+    aethel(['put', 'seen/brief', '1', '--ttl', '2s']);
+    const later = 'put\tseen/later\t{"a":-0}\n';
+    const changes = `${later}delete\tseen/before\nput\tseen/brief\t"1"\ndelete\tseen/brief\texpired\n`;
+    expect(await reads(before + changes)).toBe(true);
+    await started.node.halt();
+    started.node.start(started.env);
+    expect(await reads(`${before}${changes}snapshot\n${later}`)).toBe(true);
+    watch.kill('SIGINT');
+    await once(watch, 'exit');
+  },
+  200_000,
+);
 
 it('says why the node refuses a watch', () => {
   const { status, stderr } = aethel(['watch', '--prefix', 'x'.repeat(600)]);
@@ -119,17 +126,21 @@ it('shows the token that commands here use, and none where there is none', () =>
   expect(show({})).toMatchObject({ status: 2, stdout: '' });
 }, 120_000);
 
-it('completes commands and options in bash', () => {
-  const script = textOf(['completion', 'bash']);
-  const complete = (...words: readonly string[]): readonly string[] => {
-    const asked = `COMP_WORDS=(${words.map((word) => `'${word}'`).join(' ')}); COMP_CWORD=${words.length - 1}`;
-    const shell = `${script}\n${asked}\n_aethel\nprintf '%s ' "\${COMPREPLY[@]}"`;
-    return spawnSync('bash', ['-c', shell], { encoding: 'utf8' }).stdout.trim().split(' ');
-  };
-  expect(complete('aethel', 'st')).toEqual(['start', 'status']);
-  expect(complete('aethel', 'key', '')).toEqual(['list', 'add', 'use', 'remove']);
-  expect(complete('aethel', 'get', 'some-key', '--a')).toEqual(['--as', '--at']);
-}, 120_000);
+needs(POSIX_SHELL).it(
+  'completes commands and options in bash',
+  () => {
+    const script = textOf(['completion', 'bash']);
+    const complete = (...words: readonly string[]): readonly string[] => {
+      const asked = `COMP_WORDS=(${words.map((word) => `'${word}'`).join(' ')}); COMP_CWORD=${words.length - 1}`;
+      const shell = `${script}\n${asked}\n_aethel\nprintf '%s ' "\${COMPREPLY[@]}"`;
+      return spawnSync('bash', ['-c', shell], { encoding: 'utf8' }).stdout.trim().split(' ');
+    };
+    expect(complete('aethel', 'st')).toEqual(['start', 'status']);
+    expect(complete('aethel', 'key', '')).toEqual(['list', 'add', 'use', 'remove']);
+    expect(complete('aethel', 'get', 'some-key', '--a')).toEqual(['--as', '--at']);
+  },
+  120_000,
+);
 
 function textOf(args: readonly string[]): string {
   const { status, stdout, stderr } = aethel(args);

@@ -11,10 +11,11 @@ import { testBackup } from '../support/backup.ts';
 import { AFTER_OUTPUT_CLOSES, closeOutput } from '../support/closed-output.ts';
 import { newDirectory } from '../support/directory.ts';
 import { environment, freePort } from '../support/node-process.ts';
+import { BYTE_RANGE_LOCKS, needs, POSIX_SHELL, SIGNALS } from '../support/requirements.ts';
 
 const MORE_THAN_A_PIPE_HOLDS = ' '.repeat(1_000_000);
 
-it.each([
+needs(SIGNALS).it.each([
   ['backup file', 'SIGINT', EXIT.interrupted],
   ['put k v', 'SIGTERM', EXIT.interrupted],
   ['watch', 'SIGINT', EXIT.ok],
@@ -41,7 +42,7 @@ it.each([
   expect(await ended).toMatchObject({ code });
 });
 
-it('restores from a named pipe', async () => {
+needs(POSIX_SHELL).it('restores from a named pipe', async () => {
   const directory = newDirectory();
   execFileSync('mkfifo', [join(directory, 'pipe')]);
   const { ended } = aethel('restore pipe', {}, directory);
@@ -58,7 +59,7 @@ it('leaves no copy of standard input when a restore is killed', async () => {
   expect(readdirSync(directory)).toEqual([]);
 });
 
-it.each([
+needs(BYTE_RANGE_LOCKS).it.each([
   ['AETHEL_STATE_DIR', 'restoring'],
   ['AETHEL_STATE_SLOTS', 'slot-0/restoring'],
 ])('starts no empty node after an unfinished restore into %s, and can repeat it', async (name, draft) => {

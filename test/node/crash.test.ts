@@ -3,12 +3,13 @@ import { fileURLToPath } from 'node:url';
 import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { needs, SIGNALS } from '../support/requirements.ts';
 
 const BUDGET_MS = 40_000;
 const nodes = useClosables<NodeProcess>();
 const entries = ['first', 'poison', 'last'].map((key) => ({ key, value: 1 }));
 
-it.each<[string, (url: string, node: NodeProcess) => unknown]>([
+needs(SIGNALS).it.each<[string, (url: string, node: NodeProcess) => unknown]>([
   [
     'in the middle of a batch',
     (url) => expect(talk(`${url}/api/lattice/state`, 'POST', { entries })).rejects.toThrow('fetch failed'),

@@ -1,5 +1,4 @@
 /** Parts of a running node fail, and the node says so in its log, `/ready`, its metrics and `aethel doctor`. */
-import { spawnSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,13 +7,12 @@ import { expectDegraded, untilMended } from '../support/degraded.ts';
 import { newDirectory } from '../support/directory.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { keyUrl, metricOf, talk } from '../support/talk.ts';
-import { hasOpenssl, throwAwayCa } from '../support/throw-away-ca.ts';
+import { throwAwayCa } from '../support/throw-away-ca.ts';
+import { LINUX, needs, OPENSSL, STRACE } from '../support/requirements.ts';
 
 const BUDGET_MS = 120_000;
 const nodes = useClosables<NodeProcess>();
-const onLinux = process.platform === 'linux' ? it : it.skip;
-
-(hasOpenssl() ? onLinux : it.skip)(
+needs(OPENSSL, LINUX).it(
   'reports a certificate that expires while the node runs, until it is renewed',
   async () => {
     const dir = newDirectory();
@@ -34,7 +32,7 @@ const onLinux = process.platform === 'linux' ? it : it.skip;
     const started = await startedNode(nodes, {
       AETHEL_TLS_CERT_FILE: pem,
       AETHEL_TLS_KEY_FILE: pem,
-      NODE_OPTIONS: `--require ${clock}`,
+      NODE_OPTIONS: `--require ${JSON.stringify(clock)}`,
     });
     const series = 'aethel_certificate_expiry_timestamp_seconds{setting="AETHEL_TLS_CERT_FILE"}';
     expect(await metricOf(started.url, series)).toBe(expiry);
@@ -50,7 +48,7 @@ const onLinux = process.platform === 'linux' ? it : it.skip;
   BUDGET_MS,
 );
 
-onLinux(
+needs(LINUX).it(
   'reports a log, an audit log and traces that cannot be written',
   async () => {
     const started = await startedNode(nodes, {
@@ -89,7 +87,7 @@ it(
   BUDGET_MS,
 );
 
-(spawnSync('strace', ['true']).status === 0 ? it : it.skip)(
+needs(STRACE).it(
   'reports a disk whose flushes take a second (skipped without strace)',
   async () => {
     const started = await startedNode(nodes);

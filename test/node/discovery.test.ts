@@ -4,6 +4,7 @@ import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { useClosables } from '../support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { volume } from '../support/volume.ts';
+import { needs } from '../support/requirements.ts';
 
 describe('a node that was told one address only', () => {
   const nodes = useClosables<NodeProcess>();
@@ -42,14 +43,12 @@ describe('a node that was told one address only', () => {
     await breathes(httpB, [httpA, httpD]);
   }, 120_000);
 
-  const itOverIpv6 = Object.values(networkInterfaces()).some((list) =>
+  const hasIpv6 = Object.values(networkInterfaces()).some((list) =>
     list?.some(({ address }) => address === '::1'),
-  )
-    ? it
-    : it.skip;
+  );
 
-  itOverIpv6(
-    'of IPv6 breathes through both lungs (skipped without IPv6)',
+  needs({ description: 'IPv6', isMet: hasIpv6 }).it(
+    'of IPv6 breathes through both lungs',
     async () => {
       const [httpA, httpB, p2pB] = [await freePort(), await freePort(), await freePort()];
       start(httpA, {

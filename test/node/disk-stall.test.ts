@@ -12,6 +12,9 @@ import { Disk } from '../../chaos/backends/disk.ts';
 import type { Bash } from '../../chaos/backends/disk.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { checkCommand, MOUNTS, needs } from '../support/requirements.ts';
+
+const LOOP_DEVICES = checkCommand('loop devices and ext4', 'losetup --find && mkfs.ext4 -V');
 
 const cleanUps: (() => unknown)[] = [];
 
@@ -19,51 +22,55 @@ afterEach(async () => {
   for (const cleanUp of cleanUps.splice(0).reverse()) await cleanUp();
 });
 
-it('refuses writes, shows what is durable and is not ready, until the disk answers again', async () => {
-  const node = new NodeProcess();
-  cleanUps.push(() => node.close());
-  const outer = join(node.directory, 'outer');
-  const disk = join(outer, 'disk');
-  if (!(await mount(outer, 512)) || !(await mount(disk, 256))) {
-    process.stdout.write('SKIPPED: a stalled disk: mounting ext4 is not possible here\n');
-    return;
-  }
-  cleanUps.push(() => node.halt());
-  const port = await freePort();
-  const url = `http://127.0.0.1:${port}`;
-  const ready = () => until(async () => ((await talk(`${url}/ready`)).status === 200 ? true : null), [node]);
-  node.start(environment(port, { AETHEL_STATE_DIR: join(disk, 'state') }));
-  await ready();
-  expect((await talk(keyUrl(url, 'k'), 'PUT', { value: 1 })).status).toBe(201);
-  const before = await talk(`${url}/api/lattice/state`);
+needs(MOUNTS, LOOP_DEVICES).it(
+  'refuses writes, shows what is durable and is not ready, until the disk answers again',
+  async () => {
+    const node = new NodeProcess();
+    cleanUps.push(() => node.close());
+    const outer = join(node.directory, 'outer');
+    const disk = join(outer, 'disk');
+    await mount(outer, 512);
+    await mount(disk, 256);
+    cleanUps.push(() => node.halt());
+    const port = await freePort();
+    const url = `http://127.0.0.1:${port}`;
+    const ready = () =>
+      until(async () => ((await talk(`${url}/ready`)).status === 200 ? true : null), [node]);
+    node.start(environment(port, { AETHEL_STATE_DIR: join(disk, 'state') }));
+    await ready();
+    expect((await talk(keyUrl(url, 'k'), 'PUT', { value: 1 })).status).toBe(201);
+    const before = await talk(`${url}/api/lattice/state`);
 
-  const thaw = await freeze(outer);
-  const stalled = await talk(keyUrl(url, 'k'), 'PUT', { value: 2 }, {}, 30_000);
-  expect([stalled.status, stalled.body['type']]).toEqual([503, 'urn:aethel:problem:storage-failed']);
-  const notReady = await talk(`${url}/ready`);
-  expect([notReady.status, JSON.stringify(notReady.body)]).toEqual([503, expect.stringContaining('STALLED')]);
-  expect((await talk(keyUrl(url, 'refused'), 'PUT', { value: 1 })).status).toBe(503);
-  expect((await talk(keyUrl(url, 'k'))).body['value']).toBe(1);
-  expect((await talk(`${url}/api/lattice/state`)).body).toHaveProperty(
-    'merkle_root',
-    before.body['merkle_root'],
-  );
-  expect((await talk(`${url}/api/lattice/log`)).status).toBe(200);
+    const thaw = await freeze(outer);
+    const stalled = await talk(keyUrl(url, 'k'), 'PUT', { value: 2 }, {}, 30_000);
+    expect([stalled.status, stalled.body['type']]).toEqual([503, 'urn:aethel:problem:storage-failed']);
+    const notReady = await talk(`${url}/ready`);
+    expect([notReady.status, JSON.stringify(notReady.body)]).toEqual([
+      503,
+      expect.stringContaining('STALLED'),
+    ]);
+    expect((await talk(keyUrl(url, 'refused'), 'PUT', { value: 1 })).status).toBe(503);
+    expect((await talk(keyUrl(url, 'k'))).body['value']).toBe(1);
+    expect((await talk(`${url}/api/lattice/state`)).body).toHaveProperty(
+      'merkle_root',
+      before.body['merkle_root'],
+    );
+    expect((await talk(`${url}/api/lattice/log`)).status).toBe(200);
 
-  await thaw();
-  await ready();
-  expect((await talk(keyUrl(url, 'k'))).body['value']).toBe(2);
-  expect((await talk(keyUrl(url, 'refused'), 'PUT', { value: 1 })).status).toBe(201);
-}, 60_000);
+    await thaw();
+    await ready();
+    expect((await talk(keyUrl(url, 'k'))).body['value']).toBe(2);
+    expect((await talk(keyUrl(url, 'refused'), 'PUT', { value: 1 })).status).toBe(201);
+  },
+  60_000,
+);
 
-async function mount(directory: string, megabytes: number): Promise<boolean> {
+async function mount(directory: string, megabytes: number): Promise<void> {
   mkdirSync(directory);
   cleanUps.push(() => spawnSync('umount', ['--lazy', directory]));
   const bash: Bash = async (script, ...args) =>
     (await promisify(execFile)('bash', ['-ec', script, 'test', ...args])).stdout.trim();
-  return (
-    process.getuid?.() === 0 && (await Disk.mount(bash, directory, megabytes).catch(() => null)) !== null
-  );
+  await Disk.mount(bash, directory, megabytes);
 }
 
 /** The shell thaws the disk when its input ends, so also when this process dies. @returns what thaws it */

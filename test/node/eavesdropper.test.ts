@@ -7,6 +7,7 @@ import { environment, freePort, NodeProcess, until } from '../support/node-proce
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 import { hasTcpdump, Tcpdump, WireTap } from '../support/wire-tap.ts';
+import { LOOPBACK_RANGE, needs } from '../support/requirements.ts';
 
 const WRITES = volume(60, 600);
 const BUDGET_MS = 50_000;
@@ -25,7 +26,7 @@ afterEach(async () => {
   for (const end of ends.splice(0).toReversed()) await end();
 });
 
-it.each([
+needs(LOOPBACK_RANGE).it.each([
   ['both lungs', 'true'],
   ['HTTP alone', 'false'],
 ])(

@@ -5,7 +5,7 @@
  *
  * Needs root, nginx, tinyproxy and curl.
  */
-import { execFileSync, spawn, spawnSync, type ChildProcess } from 'node:child_process';
+import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,6 +14,7 @@ import { run } from '../secondday/docker.ts';
 import { newDirectory } from '../support/directory.ts';
 import { environment, NodeProcess, until } from '../support/node-process.ts';
 import { throwAwayCa } from '../support/throw-away-ca.ts';
+import { checkCommand, needs } from '../support/requirements.ts';
 
 const BRANCH = '10.214.1.2';
 const CENTRE = '10.214.2.2';
@@ -27,125 +28,124 @@ const NO_CONNECTION = /curl: \(7\)/;
 /** The words that run a command in a namespace. */
 type Site = readonly string[];
 
-const isPossible =
-  spawnSync('sh', ['-c', 'unshare --net true && which ip nginx tinyproxy curl openssl']).status === 0;
-
-(isPossible ? describe : describe.skip)(
-  'a site behind an HTTPS-only proxy (needs root, nginx, tinyproxy)',
-  () => {
-    const children: ChildProcess[] = [];
-    const nodes: NodeProcess[] = [];
-
-    afterEach(async () => {
-      for (const node of nodes) await node.close();
-      for (const child of children) child.kill('SIGKILL');
-    });
-
-    it('exchanges writes in both directions, but only its own can wait for the other site', async () => {
-      const { branch, centre } = await openSites();
-      const everywhere = (
-        claim: (status: StatusResponse) => boolean,
-        sites = [branch, centre],
-      ): Promise<true> =>
-        until(
-          async () => {
-            const statuses = await Promise.all(
-              sites.flatMap((site) => PORTS.map((port) => statusAt(site, port))),
-            );
-            const isOneRoot = new Set(statuses.map((status) => status.merkle_root)).size === 1;
-            return isOneRoot && statuses.every(claim) ? true : null;
-          },
-          nodes,
-          BUDGET_MS,
-        );
-      await everywhere(({ members }) => members?.counted === 4 && members.zones?.length === 2);
-      await expect(curl(centre, `http://${BRANCH}:8001/health`)).rejects.toThrow(NO_CONNECTION);
-      await expect(curl(branch, `http://${CENTRE}:8001/health`)).rejects.toThrow(NO_CONNECTION);
-
-      await everywhere(
-        ({ members }) => members?.zones?.every(({ reachable }) => reachable > 0) === true,
-        [branch],
-      );
-      await put(branch, 'from-branch?w=zones:2&timeout_ms=30000');
-      await put(centre, 'from-centre');
-      await expect(put(centre, 'refused?w=zones:2')).rejects.toThrow(/error: 503/);
-
-      await everywhere((status) => status.state_size === 2);
-    }, 300_000);
-
-    async function openSites(): Promise<{ readonly branch: Site; readonly centre: Site }> {
-      const [branch, gate, centre] = [await newSite(), await newSite(), await newSite()];
-      for (const [site, name, near, far] of [
-        [branch, 'branch', GATE.fromBranch, BRANCH],
-        [centre, 'centre', GATE.fromCentre, CENTRE],
-      ] as const) {
-        ip(
-          gate,
-          `link add ${name} up type veth peer name eth0 netns ${site.at(-1)}`,
-          `address add ${near}/24 dev ${name}`,
-        );
-        ip(site, 'link set lo up', 'link set eth0 up', `address add ${far}/24 dev eth0`);
-      }
-      ip(centre, ...PORTS.map((port) => `address add ${frontOf(port)}/24 dev eth0`));
-      const ca = throwAwayCa(PORTS.map((port) => `IP:${frontOf(port)}`));
-      const directory = newDirectory();
-      const files = {
-        'key.pem': ca.server.key,
-        'cert.pem': ca.server.cert,
-        nginx: NGINX,
-        tinyproxy: TINYPROXY,
-      };
-      for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
-      daemon(centre, 'nginx', '-p', directory, '-e', 'stderr', '-c', 'nginx');
-      daemon(gate, 'tinyproxy', '-d', '-c', join(directory, 'tinyproxy'));
-      startNodes(centre, { AETHEL_ZONE: 'centre' }, []);
-      const proxied = {
-        AETHEL_ZONE: 'branch',
-        HTTPS_PROXY: `http://${GATE.fromBranch}:3128`,
-        NODE_EXTRA_CA_CERTS: ca.file,
-      };
-      startNodes(
-        branch,
-        proxied,
-        PORTS.map((port) => `https://${frontOf(port)}`),
-      );
-      return { branch, centre };
-    }
-
-    /** `cat` holds the namespace, and ends with this process. Its first output shows that the namespace exists. */
-    async function newSite(): Promise<Site> {
-      const holder = spawn('unshare', ['--net', 'cat']);
-      children.push(holder);
-      holder.stdin.write('\n');
-      await once(holder.stdout, 'data');
-      return ['nsenter', '--net', '--target', String(holder.pid)];
-    }
-
-    function daemon(site: Site, ...command: readonly string[]): void {
-      children.push(spawn('setpriv', ['--pdeathsig', 'KILL', ...site, ...command], { stdio: 'ignore' }));
-    }
-
-    function startNodes(
-      site: Site,
-      settings: Readonly<Record<string, string>>,
-      remote: readonly string[],
-    ): void {
-      for (const port of PORTS) {
-        const node = new NodeProcess();
-        nodes.push(node);
-        const local = PORTS.filter((other) => other !== port).map((other) => `http://127.0.0.1:${other}`);
-        const env = environment(port, {
-          ...settings,
-          AETHEL_HTTP_HOST: '0.0.0.0',
-          AETHEL_P2P_ENABLED: 'true',
-          AETHEL_P2P_LISTEN: `/ip4/0.0.0.0/tcp/${port + 1000}`,
-          AETHEL_LATTICE_NODES: [...local, ...remote].join(),
-        });
-        node.start(env, [], site);
-      }
-    }
-  },
+const SITE_TOOLS = checkCommand(
+  'root, nginx and tinyproxy',
+  'unshare --net true && which ip nginx tinyproxy curl openssl',
 );
+
+needs(SITE_TOOLS).describe('a site behind an HTTPS-only proxy', () => {
+  const children: ChildProcess[] = [];
+  const nodes: NodeProcess[] = [];
+
+  afterEach(async () => {
+    for (const node of nodes) await node.close();
+    for (const child of children) child.kill('SIGKILL');
+  });
+
+  it('exchanges writes in both directions, but only its own can wait for the other site', async () => {
+    const { branch, centre } = await openSites();
+    const everywhere = (
+      claim: (status: StatusResponse) => boolean,
+      sites = [branch, centre],
+    ): Promise<true> =>
+      until(
+        async () => {
+          const statuses = await Promise.all(
+            sites.flatMap((site) => PORTS.map((port) => statusAt(site, port))),
+          );
+          const isOneRoot = new Set(statuses.map((status) => status.merkle_root)).size === 1;
+          return isOneRoot && statuses.every(claim) ? true : null;
+        },
+        nodes,
+        BUDGET_MS,
+      );
+    await everywhere(({ members }) => members?.counted === 4 && members.zones?.length === 2);
+    await expect(curl(centre, `http://${BRANCH}:8001/health`)).rejects.toThrow(NO_CONNECTION);
+    await expect(curl(branch, `http://${CENTRE}:8001/health`)).rejects.toThrow(NO_CONNECTION);
+
+    await everywhere(
+      ({ members }) => members?.zones?.every(({ reachable }) => reachable > 0) === true,
+      [branch],
+    );
+    await put(branch, 'from-branch?w=zones:2&timeout_ms=30000');
+    await put(centre, 'from-centre');
+    await expect(put(centre, 'refused?w=zones:2')).rejects.toThrow(/error: 503/);
+
+    await everywhere((status) => status.state_size === 2);
+  }, 300_000);
+
+  async function openSites(): Promise<{ readonly branch: Site; readonly centre: Site }> {
+    const [branch, gate, centre] = [await newSite(), await newSite(), await newSite()];
+    for (const [site, name, near, far] of [
+      [branch, 'branch', GATE.fromBranch, BRANCH],
+      [centre, 'centre', GATE.fromCentre, CENTRE],
+    ] as const) {
+      ip(
+        gate,
+        `link add ${name} up type veth peer name eth0 netns ${site.at(-1)}`,
+        `address add ${near}/24 dev ${name}`,
+      );
+      ip(site, 'link set lo up', 'link set eth0 up', `address add ${far}/24 dev eth0`);
+    }
+    ip(centre, ...PORTS.map((port) => `address add ${frontOf(port)}/24 dev eth0`));
+    const ca = throwAwayCa(PORTS.map((port) => `IP:${frontOf(port)}`));
+    const directory = newDirectory();
+    const files = {
+      'key.pem': ca.server.key,
+      'cert.pem': ca.server.cert,
+      nginx: NGINX,
+      tinyproxy: TINYPROXY,
+    };
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+    daemon(centre, 'nginx', '-p', directory, '-e', 'stderr', '-c', 'nginx');
+    daemon(gate, 'tinyproxy', '-d', '-c', join(directory, 'tinyproxy'));
+    startNodes(centre, { AETHEL_ZONE: 'centre' }, []);
+    const proxied = {
+      AETHEL_ZONE: 'branch',
+      HTTPS_PROXY: `http://${GATE.fromBranch}:3128`,
+      NODE_EXTRA_CA_CERTS: ca.file,
+    };
+    startNodes(
+      branch,
+      proxied,
+      PORTS.map((port) => `https://${frontOf(port)}`),
+    );
+    return { branch, centre };
+  }
+
+  /** `cat` holds the namespace, and ends with this process. Its first output shows that the namespace exists. */
+  async function newSite(): Promise<Site> {
+    const holder = spawn('unshare', ['--net', 'cat']);
+    children.push(holder);
+    holder.stdin.write('\n');
+    await once(holder.stdout, 'data');
+    return ['nsenter', '--net', '--target', String(holder.pid)];
+  }
+
+  function daemon(site: Site, ...command: readonly string[]): void {
+    children.push(spawn('setpriv', ['--pdeathsig', 'KILL', ...site, ...command], { stdio: 'ignore' }));
+  }
+
+  function startNodes(
+    site: Site,
+    settings: Readonly<Record<string, string>>,
+    remote: readonly string[],
+  ): void {
+    for (const port of PORTS) {
+      const node = new NodeProcess();
+      nodes.push(node);
+      const local = PORTS.filter((other) => other !== port).map((other) => `http://127.0.0.1:${other}`);
+      const env = environment(port, {
+        ...settings,
+        AETHEL_HTTP_HOST: '0.0.0.0',
+        AETHEL_P2P_ENABLED: 'true',
+        AETHEL_P2P_LISTEN: `/ip4/0.0.0.0/tcp/${port + 1000}`,
+        AETHEL_LATTICE_NODES: [...local, ...remote].join(),
+      });
+      node.start(env, [], site);
+    }
+  }
+});
 
 const TINYPROXY = `Port 3128\nListen ${GATE.fromBranch}\nConnectPort 443\nTimeout 30\n`;
 

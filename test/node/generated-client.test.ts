@@ -54,7 +54,7 @@ it(
     writeFileSync(join(home, 'program.ts'), PROGRAM);
     run(process.execPath, join(PACKAGES, 'oazapfts/dist/cli.js'), '--useUnknown', 'openapi.json', 'api.ts');
     const strict = '--strict --target es2022 --module nodenext --lib es2022,dom'.split(' ');
-    run(join(PACKAGES, '.bin', 'tsc'), ...strict, '--types', '', 'program.ts');
+    run(process.execPath, join(PACKAGES, 'typescript/bin/tsc'), ...strict, '--types', '', 'program.ts');
     expect(JSON.parse(run(process.execPath, 'program.js', url))).toEqual([
       { name: 'Ada' },
       true,

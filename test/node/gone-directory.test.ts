@@ -8,6 +8,7 @@ import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
+import { needs, OPEN_FILE_REMOVAL, SYMBOLIC_LINKS } from '../support/requirements.ts';
 
 const BUDGET_MS = 20_000;
 /** the promise is a second; a machine that is busy with other tests gets more */
@@ -43,31 +44,35 @@ const nodes = useClosables<NodeProcess>();
 describe.each(volume(DEPARTURES.slice(0, 1), DEPARTURES))(
   'a state directory that %s under a running node',
   (_what, depart) => {
-    it('is noticed even when nobody writes: /ready and writes answer 503, reads come from memory', async () => {
-      const { node, stateDir, url } = await started();
-      expect((await talk(keyUrl(url, 'kept'), 'PUT', { value: 1 })).status).toBe(201);
-      depart(stateDir);
-      const reasons = await until(
-        async () => {
-          const { status, body } = await talk(`${url}/ready`);
-          return status === 503 ? JSON.stringify(body) : null;
-        },
-        nodes,
-        NOTICED_MS,
-      );
-      expect(reasons).toMatch(/store: the store failed \(GONE\): .*(data\.mdb|identity\.key)/);
-      const refused = await talk(keyUrl(url, 'late'), 'PUT', { value: 1 });
-      expect([refused.status, refused.body['type']]).toEqual([503, 'urn:aethel:problem:storage-failed']);
-      expect((await talk(keyUrl(url, 'kept'))).body['value']).toBe(1);
-      expect((await talk(keyUrl(url, 'late'))).status).toBe(404);
-      await node.says('the state directory is gone', BUDGET_MS);
-      node.kill('SIGTERM');
-      expect(await node.ended(BUDGET_MS)).toBe(0);
-    }, 60_000);
+    needs(OPEN_FILE_REMOVAL).it(
+      'is noticed even when nobody writes: /ready and writes answer 503, reads come from memory',
+      async () => {
+        const { node, stateDir, url } = await started();
+        expect((await talk(keyUrl(url, 'kept'), 'PUT', { value: 1 })).status).toBe(201);
+        depart(stateDir);
+        const reasons = await until(
+          async () => {
+            const { status, body } = await talk(`${url}/ready`);
+            return status === 503 ? JSON.stringify(body) : null;
+          },
+          nodes,
+          NOTICED_MS,
+        );
+        expect(reasons).toMatch(/store: the store failed \(GONE\): .*(data\.mdb|identity\.key)/);
+        const refused = await talk(keyUrl(url, 'late'), 'PUT', { value: 1 });
+        expect([refused.status, refused.body['type']]).toEqual([503, 'urn:aethel:problem:storage-failed']);
+        expect((await talk(keyUrl(url, 'kept'))).body['value']).toBe(1);
+        expect((await talk(keyUrl(url, 'late'))).status).toBe(404);
+        await node.says('the state directory is gone', BUDGET_MS);
+        node.kill('SIGTERM');
+        expect(await node.ended(BUDGET_MS)).toBe(0);
+      },
+      60_000,
+    );
   },
 );
 
-it.each([
+needs(OPEN_FILE_REMOVAL).it.each([
   ['removed', DEPARTURES[0]?.[1]],
   ['moved away', DEPARTURES[1]?.[1]],
 ] as const)(
@@ -106,7 +111,7 @@ it.each([
   120_000,
 );
 
-it('takes writes again once the directory is back', async () => {
+needs(OPEN_FILE_REMOVAL).it('takes writes again once the directory is back', async () => {
   const { stateDir, url } = await started();
   renameSync(stateDir, `${stateDir}.elsewhere`);
   await until(async () => ((await talk(`${url}/ready`)).status === 503 ? true : null), nodes, NOTICED_MS);
@@ -115,7 +120,7 @@ it('takes writes again once the directory is back', async () => {
   expect((await talk(keyUrl(url, 'again'), 'PUT', { value: 1 })).status).toBe(201);
 });
 
-it('a symbolic link to another directory is another directory', async () => {
+needs(SYMBOLIC_LINKS).it('a symbolic link to another directory is another directory', async () => {
   const { node, stateDir, url } = await started('link');
   unlinkSync(stateDir);
   mkdirSync(join(node.directory, 'other'));

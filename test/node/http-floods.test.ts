@@ -5,7 +5,8 @@ import { useClosables } from '../support/closables.ts';
 import { AS_IN_THE_CONTAINER, MEMORY_MIB_MAX, peakMibDuring } from '../support/memory.ts';
 import { startedNode, type NodeProcess } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
-import { itInFull } from '../support/volume.ts';
+import { FULL_VOLUME } from '../support/volume.ts';
+import { needs, SIGNALS } from '../support/requirements.ts';
 
 const POLL = '/api/lattice/state?wait=25';
 const KEY = '/api/lattice/state/large-N';
@@ -22,7 +23,7 @@ const nodes = useClosables<NodeProcess>();
 const sockets: Socket[] = [];
 afterEach(() => sockets.splice(0).forEach((socket) => socket.destroy()));
 
-itInFull.each([
+needs(FULL_VOLUME, SIGNALS).it.each([
   { flood: 'tiny chunks', clients: 40, text: get(POLL) + get(POLL, CHUNKED) + '1\r\nx\r\n'.repeat(60_000) },
   { flood: 'short pipelines', clients: 1_000, text: get(POLL).repeat(250) },
   { flood: 'long pipelines', clients: 1_000, text: get(POLL) + get('/').repeat(1_800) },

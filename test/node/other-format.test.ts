@@ -8,12 +8,13 @@ import { FORMAT_KEY, openDatabase } from '../../node/storage/lmdb-environment.ts
 import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { environment, freePort, NodeProcess, startedNode } from '../support/node-process.ts';
+import { BYTE_RANGE_LOCKS, needs } from '../support/requirements.ts';
 
 const BUDGET_MS = 60_000;
 const WAY = /aethel list --json.*aethel import/;
 const nodes = useClosables<NodeProcess>();
 
-it.each([
+needs(BYTE_RANGE_LOCKS).it.each([
   ['its state directory', 'AETHEL_STATE_DIR', '.'],
   ['the slot that it would take', 'AETHEL_STATE_SLOTS', 'slot-0'],
   ['a slot other than the first', 'AETHEL_STATE_SLOTS', 'slot-1'],

@@ -4,7 +4,7 @@
  * flushed included, any sectors in any mixture. Each such file must open with every promised batch and no half
  * of one. Needs strace; says so where it is missing.
  */
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,6 +13,7 @@ import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { rngOf } from '../../sim/rng.ts';
 import { newDirectory } from '../support/directory.ts';
 import { volume } from '../support/volume.ts';
+import { needs, STRACE } from '../support/requirements.ts';
 
 const WRITER = fileURLToPath(new URL('../support/storage-writer.ts', import.meta.url));
 const SECTOR = 512;
@@ -32,17 +33,15 @@ interface Write {
 /** What happened to the store's file, in order; `promised`: the writer was told that batch n is durable. */
 type Step = Write | { readonly type: 'flush' } | { readonly type: 'promised'; readonly batch: number };
 
-describe('a store whose power goes', () => {
+needs(STRACE).describe('a store whose power goes', () => {
   let directory: string;
-  let steps: readonly Step[] | null;
+  let steps: readonly Step[];
   beforeAll(async () => {
     directory = newDirectory();
-    steps = hasStrace() ? await record(directory) : null;
-    if (steps === null) process.stdout.write('SKIPPED: power loss: strace is not there\n');
+    steps = await record(directory);
   }, 60_000);
 
   it('has every promised batch, whole, wherever that happens', async () => {
-    if (steps === null) return;
     const flushes = steps.filter(({ type }) => type === 'flush').length;
     expect(steps.filter(({ type }) => type === 'promised')).toHaveLength(PROMISES);
     expect(flushes).toBeGreaterThan(10);
@@ -50,21 +49,11 @@ describe('a store whose power goes', () => {
   }, 120_000);
 
   it('fails this test when it does not flush', async () => {
-    if (steps === null) return;
     const first = steps.findIndex(({ type }) => type === 'promised');
     const unflushed = steps.map((step, i) => (i < first ? step : withoutFlush(step)));
     expect((await faultsAfter(unflushed, directory)).length).toBeGreaterThan(0);
   }, 120_000);
 });
-
-function hasStrace(): boolean {
-  try {
-    execFileSync('strace', ['-o', '/dev/null', '/bin/true'], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 async function record(directory: string): Promise<readonly Step[]> {
   const store = join(directory, 'recorded');

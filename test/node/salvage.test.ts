@@ -8,6 +8,7 @@ import { readLoss } from '../../node/storage/state-directory.ts';
 import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { needs, SIGNALS } from '../support/requirements.ts';
 
 const MAIN = process.env['BUILT_NODE'] ?? '';
 const BUDGET_MS = 60_000;
@@ -173,44 +174,50 @@ it('under an operator, a member that never wrote gets its store back', async () 
   expect(b.node.output).toContain('which knew this node before');
 }, 240_000);
 
-it('a running node with a bad page lists, watches and backs up the rest, and names what it omits', async () => {
-  const [a] = await members(1);
-  await serve(a);
-  await fill(a, 2_000, 1_000);
-  expect((await aethel(a, 'backup', 'monday')).code).toBe(0);
-  await stop(a);
-  await serve(a);
-  zeroPageOf(a, 1_250);
+needs(SIGNALS).it(
+  'a running node with a bad page lists, watches and backs up the rest, and names what it omits',
+  async () => {
+    const [a] = await members(1);
+    await serve(a);
+    await fill(a, 2_000, 1_000);
+    expect((await aethel(a, 'backup', 'monday')).code).toBe(0);
+    await stop(a);
+    await serve(a);
+    zeroPageOf(a, 1_250);
 
-  const list = await aethel(a, 'list', '--json');
-  const omitted: readonly string[] = list.stderr.match(/key-\d+/g) ?? [];
-  expect([list.code, omitted.includes('key-1250'), omitted.length < 4]).toEqual([7, true, true]);
-  expect(list.stdout.trim().split('\n')).toHaveLength(2_000 - omitted.length);
-  expect((await aethel(a, 'list', '--keys')).stdout.trim().split('\n')).toHaveLength(2_000);
-  // A client that has not asked for it never gets a page with a hole.
-  expect((await talk(`${a.url}/api/lattice/state?entries=1&prefix=key-125`)).status).toBe(503);
-  expect(await readiness(a)).toContain('values are damaged');
-  expect((await aethel(a, 'doctor')).code).toBe(7);
+    const list = await aethel(a, 'list', '--json');
+    const omitted: readonly string[] = list.stderr.match(/key-\d+/g) ?? [];
+    expect([list.code, omitted.includes('key-1250'), omitted.length < 4]).toEqual([7, true, true]);
+    expect(list.stdout.trim().split('\n')).toHaveLength(2_000 - omitted.length);
+    expect((await aethel(a, 'list', '--keys')).stdout.trim().split('\n')).toHaveLength(2_000);
+    // A client that has not asked for it never gets a page with a hole.
+    expect((await talk(`${a.url}/api/lattice/state?entries=1&prefix=key-125`)).status).toBe(503);
+    expect(await readiness(a)).toContain('values are damaged');
+    expect((await aethel(a, 'doctor')).code).toBe(7);
 
-  const watch = new NodeProcess();
-  nodes.push(watch);
-  watch.start(a.env, ['watch', '--all', '--json']);
-  await watch.says('"type":"live"', BUDGET_MS);
-  await watch.says('damaged at this node: key-1250', BUDGET_MS);
-  watch.kill('SIGINT');
-  expect(await watch.ended(BUDGET_MS)).toBe(7);
+    const watch = new NodeProcess();
+    nodes.push(watch);
+    watch.start(a.env, ['watch', '--all', '--json']);
+    await watch.says('"type":"live"', BUDGET_MS);
+    await watch.says('damaged at this node: key-1250', BUDGET_MS);
+    watch.kill('SIGINT');
+    expect(await watch.ended(BUDGET_MS)).toBe(7);
 
-  expect((await talk(keyUrl(a.url, 'key-1250'), 'DELETE')).status).toBe(503);
-  expect((await talk(keyUrl(a.url, 'later'), 'PUT', { value: 1 })).status).toBe(201);
+    expect((await talk(keyUrl(a.url, 'key-1250'), 'DELETE')).status).toBe(503);
+    expect((await talk(keyUrl(a.url, 'later'), 'PUT', { value: 1 })).status).toBe(201);
 
-  const backup = await aethel(a, 'backup', 'monday');
-  expect([backup.code, backup.stderr.match(/key-\d+/g)?.toSorted()]).toEqual([7, omitted.toSorted()]);
-  expect((await aethel(a, 'verify', 'monday.incomplete')).stdout).toContain(`${2_001 - omitted.length} keys`);
-  await stop(a);
-  expect((await aethel(a, 'salvage', 'monday', 'monday.incomplete', '--out', 'both')).stdout).toContain(
-    '2001 keys',
-  );
-}, 240_000);
+    const backup = await aethel(a, 'backup', 'monday');
+    expect([backup.code, backup.stderr.match(/key-\d+/g)?.toSorted()]).toEqual([7, omitted.toSorted()]);
+    expect((await aethel(a, 'verify', 'monday.incomplete')).stdout).toContain(
+      `${2_001 - omitted.length} keys`,
+    );
+    await stop(a);
+    expect((await aethel(a, 'salvage', 'monday', 'monday.incomplete', '--out', 'both')).stdout).toContain(
+      '2001 keys',
+    );
+  },
+  240_000,
+);
 
 /** Nodes that have each other's addresses, and do not run yet. */
 async function members(count: number): Promise<readonly [Member, ...Member[]]> {

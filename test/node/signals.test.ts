@@ -3,6 +3,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { needs, SIGNALS } from '../support/requirements.ts';
 
 const BUDGET_MS = 20_000;
 const INSPECTOR_PORT = 9229;
@@ -23,7 +24,7 @@ describe('signals of a node', () => {
 
   afterEach(() => node.close());
 
-  it('SIGHUP opens the log file anew where it was moved away', async () => {
+  needs(SIGNALS).it('SIGHUP opens the log file anew where it was moved away', async () => {
     const file = join(node.directory, 'node.log');
     node.start({ ...env, AETHEL_LOG_FILE: file });
     await node.says('LATTICE READY', BUDGET_MS);
@@ -35,7 +36,7 @@ describe('signals of a node', () => {
     expect((await talk(keyUrl(url, 'key'), 'PUT', { value: 1 })).status).toBe(201);
   });
 
-  it('SIGHUP takes over the token and the log, and names what needs a restart', async () => {
+  needs(SIGNALS).it('SIGHUP takes over the token and the log, and names what needs a restart', async () => {
     const file = join(node.directory, 'later.log');
     const settings = (token: string, more = ''): void =>
       writeFileSync(join(node.directory, '.env'), `AETHEL_API_TOKEN=${token}\n${more}`, { mode: 0o600 });
@@ -69,7 +70,7 @@ describe('signals of a node', () => {
     expect(node.output + readFileSync(file, 'utf8')).not.toContain(NEW_TOKEN);
   });
 
-  it('SIGHUP that adds a tokens file closes reads and metrics, as a start does', async () => {
+  needs(SIGNALS).it('SIGHUP that adds a tokens file closes reads and metrics, as a start does', async () => {
     node.start({ ...env, AETHEL_API_TOKEN: OLD_TOKEN });
     await node.says('LATTICE READY', BUDGET_MS);
     const read = (headers = {}): Promise<number[]> =>
@@ -87,22 +88,25 @@ describe('signals of a node', () => {
     expect(await read({ authorization: `Bearer ${OLD_TOKEN}` })).toEqual([404, 200]);
   });
 
-  it('SIGHUP with settings that are wrong says what is wrong, and keeps the old ones', async () => {
-    const settings = join(node.directory, '.env');
-    writeFileSync(settings, `AETHEL_API_TOKEN=${OLD_TOKEN}\n`);
-    node.start(env);
-    await node.says('LATTICE READY', BUDGET_MS);
-    writeFileSync(settings, `AETHEL_API_TOKEN=${NEW_TOKEN}\nAETHEL_LOG_LEVEL=loud\n`);
-    node.kill('SIGHUP');
-    await node.says('Reload failed, the old settings stay', BUDGET_MS);
-    expect(node.output).toContain('AETHEL_LOG_LEVEL');
-    const put = (token: string): ReturnType<typeof talk> =>
-      talk(keyUrl(url, 'key'), 'PUT', { value: 1 }, { authorization: `Bearer ${token}` });
-    expect((await put(OLD_TOKEN)).status).toBe(201);
-    expect((await put(NEW_TOKEN)).status).toBe(401);
-  });
+  needs(SIGNALS).it(
+    'SIGHUP with settings that are wrong says what is wrong, and keeps the old ones',
+    async () => {
+      const settings = join(node.directory, '.env');
+      writeFileSync(settings, `AETHEL_API_TOKEN=${OLD_TOKEN}\n`);
+      node.start(env);
+      await node.says('LATTICE READY', BUDGET_MS);
+      writeFileSync(settings, `AETHEL_API_TOKEN=${NEW_TOKEN}\nAETHEL_LOG_LEVEL=loud\n`);
+      node.kill('SIGHUP');
+      await node.says('Reload failed, the old settings stay', BUDGET_MS);
+      expect(node.output).toContain('AETHEL_LOG_LEVEL');
+      const put = (token: string): ReturnType<typeof talk> =>
+        talk(keyUrl(url, 'key'), 'PUT', { value: 1 }, { authorization: `Bearer ${token}` });
+      expect((await put(OLD_TOKEN)).status).toBe(201);
+      expect((await put(NEW_TOKEN)).status).toBe(401);
+    },
+  );
 
-  it('SIGHUP keeps the old log file if the new one cannot be written', async () => {
+  needs(SIGNALS).it('SIGHUP keeps the old log file if the new one cannot be written', async () => {
     const file = join(node.directory, 'node.log');
     node.start({ ...env, AETHEL_LOG_FILE: file });
     await node.says('LATTICE READY', BUDGET_MS);
@@ -114,7 +118,7 @@ describe('signals of a node', () => {
     expect(readFileSync(file, 'utf8')).toMatch(/Reload failed.*AETHEL_LOG_FILE.*EISDIR.*Shutdown/s);
   });
 
-  it('SIGUSR1 opens no debugger, and SIGUSR2 does not end it', async () => {
+  needs(SIGNALS).it('SIGUSR1 opens no debugger, and SIGUSR2 does not end it', async () => {
     const wasOpen = await isOpen(INSPECTOR_PORT);
     node.start(env);
     await node.says('LATTICE READY', BUDGET_MS);
@@ -127,7 +131,7 @@ describe('signals of a node', () => {
     expect((await talk(`${url}/health`)).status).toBe(200);
   });
 
-  it('SIGQUIT stops it as SIGTERM does', async () => {
+  needs(SIGNALS).it('SIGQUIT stops it as SIGTERM does', async () => {
     node.start(env);
     await node.says('LATTICE READY', BUDGET_MS);
     node.kill('SIGQUIT');

@@ -5,6 +5,7 @@ import { useClosables } from '../support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { newDirectory } from '../support/directory.ts';
+import { BYTE_RANGE_LOCKS, needs } from '../support/requirements.ts';
 
 const BUDGET_MS = 30_000;
 
@@ -31,7 +32,7 @@ describe('nodes that share a directory of slots', () => {
     return { node, url, status };
   };
 
-  it('each have one, and find identity and data in it again', async () => {
+  needs(BYTE_RANGE_LOCKS).it('each have one, and find identity and data in it again', async () => {
     const first = await start();
     const second = await start();
     expect([first.status.slot, second.status.slot]).toEqual([0, 1]);
@@ -46,7 +47,7 @@ describe('nodes that share a directory of slots', () => {
     await again.node.says(/State slot 0 .*new=false/, BUDGET_MS);
   });
 
-  it('say so where they start empty with an old key', async () => {
+  needs(BYTE_RANGE_LOCKS).it('say so where they start empty with an old key', async () => {
     const key = join(parent, 'cluster.key');
     writeFileSync(key, CLUSTER_KEY);
     const threeDaysAgo = Date.now() / 1000 - 3 * 24 * 3600;
@@ -60,7 +61,7 @@ describe('nodes that share a directory of slots', () => {
     expect(again.node.output).not.toContain('starts empty');
   });
 
-  it('leave the directory of a node without slots alone', async () => {
+  needs(BYTE_RANGE_LOCKS).it('leave the directory of a node without slots alone', async () => {
     const state = join(parent, 'own');
     mkdirSync(state);
     const { status } = await start({ AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: state });

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import net, { type AddressInfo } from 'node:net';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { LOOPBACK_RANGE, needs } from '../support/requirements.ts';
 
 const BATCHES = 60;
 const BATCH = 100;
@@ -20,7 +21,7 @@ describe('a newcomer behind a line that breaks', () => {
     await Promise.all(nodes.splice(0).map((node) => node.close()));
   });
 
-  it.each(['http', 'p2p'] as const)(
+  needs(LOOPBACK_RANGE).it.each(['http', 'p2p'] as const)(
     'takes the whole state over %s all the same',
     async (lung) => {
       const [httpA, p2pA, httpB] = [await freePort(), await freePort(), await freePort()];

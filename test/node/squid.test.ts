@@ -6,7 +6,8 @@ import { join } from 'node:path';
 import { newDirectory } from '../support/directory.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';
-import { hasOpenssl, throwAwayCa } from '../support/throw-away-ca.ts';
+import { throwAwayCa } from '../support/throw-away-ca.ts';
+import { needs, OPENSSL } from '../support/requirements.ts';
 
 const BUDGET_MS = 30_000;
 /** Loopback URLs bypass a proxy. Only Squid can resolve this name, so there is no way around it. */
@@ -21,7 +22,7 @@ afterEach(async () => {
   for (const end of ends.splice(0)) await end();
 });
 
-(hasSquid && hasOpenssl() ? it : it.skip)(
+needs({ description: 'squid', isMet: hasSquid }, OPENSSL).it(
   'writes travel in both directions through Squid',
   async () => {
     const ca = throwAwayCa([`DNS:${NAME}`]);

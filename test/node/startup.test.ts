@@ -16,6 +16,7 @@ import { SEED_BYTES } from '../../node/protocol/state/signature.ts';
 import { IDENTITY_FILE } from '../../node/storage/identity.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, occupy, until } from '../support/node-process.ts';
 import { talk } from '../support/talk.ts';
+import { FILE_MODES, needs, POSIX_SHELL } from '../support/requirements.ts';
 
 const BUDGET_MS = 20_000;
 
@@ -51,20 +52,23 @@ describe('a node process', () => {
     }
   });
 
-  it('refuses a weak key, and a key file that others can change, with the reason', async () => {
-    const weak = 'a'.repeat(16);
-    node.start({ ...(await working()), AETHEL_CLUSTER_KEY: weak });
-    expect(await node.ended(BUDGET_MS)).toBe(2);
-    expect(node.output).toContain('AETHEL_CLUSTER_KEY: can be guessed');
-    expect(node.output).not.toContain(weak);
-    const file = join(node.directory, 'cluster.key');
-    writeFileSync(file, CLUSTER_KEY);
-    chmodSync(file, 0o666);
-    const { AETHEL_CLUSTER_KEY: _, ...env } = await working();
-    node.start({ ...env, AETHEL_CLUSTER_KEY_FILE: file });
-    expect(await node.ended(BUDGET_MS)).toBe(2);
-    expect(node.output).toMatch(/AETHEL_CLUSTER_KEY_FILE: others can change .*mode 666.*chmod 600/);
-  });
+  needs(FILE_MODES).it(
+    'refuses a weak key, and a key file that others can change, with the reason',
+    async () => {
+      const weak = 'a'.repeat(16);
+      node.start({ ...(await working()), AETHEL_CLUSTER_KEY: weak });
+      expect(await node.ended(BUDGET_MS)).toBe(2);
+      expect(node.output).toContain('AETHEL_CLUSTER_KEY: can be guessed');
+      expect(node.output).not.toContain(weak);
+      const file = join(node.directory, 'cluster.key');
+      writeFileSync(file, CLUSTER_KEY);
+      chmodSync(file, 0o666);
+      const { AETHEL_CLUSTER_KEY: _, ...env } = await working();
+      node.start({ ...env, AETHEL_CLUSTER_KEY_FILE: file });
+      expect(await node.ended(BUDGET_MS)).toBe(2);
+      expect(node.output).toMatch(/AETHEL_CLUSTER_KEY_FILE: others can change .*mode 666.*chmod 600/);
+    },
+  );
 
   it('lets the .env file override the environment, at every start', async () => {
     writeFileSync(join(node.directory, '.env'), 'AETHEL_NODE_NAME=from-file\nAETHEL_HTTP_PORT=nonsense\n');
@@ -123,42 +127,45 @@ describe('a node process', () => {
     expect(await statusOf(env)).toMatchObject({ started: true, error: null });
   });
 
-  it('answers 503 while it loads its state, and serves without a gap from then on', async () => {
-    const env = await working();
-    const url = `http://127.0.0.1:${env['AETHEL_HTTP_PORT']}`;
-    // The key is a pipe, so the node cannot finish loading before the test has looked.
-    const stateDir = join(node.directory, 'state');
-    const key = join(stateDir, IDENTITY_FILE);
-    mkdirSync(stateDir, { mode: 0o700 });
-    execFileSync('mkfifo', ['-m', '600', key]);
-    node.start({ ...env, AETHEL_STATE_DIR: stateDir });
-    const seen: string[] = [];
-    const look = async (): Promise<string> => {
-      const what = await talk(`${url}/api/lattice/p2p/status`, 'GET', undefined, {}, BUDGET_MS).then(
-        ({ status, body }) => (status === 503 ? String(body['type']) : String(status)),
-        () => 'no answer',
+  needs(POSIX_SHELL).it(
+    'answers 503 while it loads its state, and serves without a gap from then on',
+    async () => {
+      const env = await working();
+      const url = `http://127.0.0.1:${env['AETHEL_HTTP_PORT']}`;
+      // The key is a pipe, so the node cannot finish loading before the test has looked.
+      const stateDir = join(node.directory, 'state');
+      const key = join(stateDir, IDENTITY_FILE);
+      mkdirSync(stateDir, { mode: 0o700 });
+      execFileSync('mkfifo', ['-m', '600', key]);
+      node.start({ ...env, AETHEL_STATE_DIR: stateDir });
+      const seen: string[] = [];
+      const look = async (): Promise<string> => {
+        const what = await talk(`${url}/api/lattice/p2p/status`, 'GET', undefined, {}, BUDGET_MS).then(
+          ({ status, body }) => (status === 503 ? String(body['type']) : String(status)),
+          () => 'no answer',
+        );
+        if (seen.at(-1) !== what) seen.push(what);
+        return what;
+      };
+      // Opening fails until the node reads.
+      const pipe = await until(
+        () => look().then(() => openSync(key, constants.O_WRONLY | constants.O_NONBLOCK)),
+        [node],
       );
-      if (seen.at(-1) !== what) seen.push(what);
-      return what;
-    };
-    // Opening fails until the node reads.
-    const pipe = await until(
-      () => look().then(() => openSync(key, constants.O_WRONLY | constants.O_NONBLOCK)),
-      [node],
-    );
-    expect(await look()).toBe('urn:aethel:problem:starting');
-    // The node opens the key a second time, and must find a file then.
-    const seed = randomBytes(SEED_BYTES);
-    rmSync(key);
-    writeFileSync(key, seed, { mode: 0o600 });
-    writeFileSync(pipe, seed);
-    closeSync(pipe);
-    await until(async () => ((await look()) === '200' ? true : null), [node]);
-    expect(seen.filter((what, at) => at > 0 || what !== 'no answer')).toEqual([
-      'urn:aethel:problem:starting',
-      '200',
-    ]);
-  });
+      expect(await look()).toBe('urn:aethel:problem:starting');
+      // The node opens the key a second time, and must find a file then.
+      const seed = randomBytes(SEED_BYTES);
+      rmSync(key);
+      writeFileSync(key, seed, { mode: 0o600 });
+      writeFileSync(pipe, seed);
+      closeSync(pipe);
+      await until(async () => ((await look()) === '200' ? true : null), [node]);
+      expect(seen.filter((what, at) => at > 0 || what !== 'no answer')).toEqual([
+        'urn:aethel:problem:starting',
+        '200',
+      ]);
+    },
+  );
 
   it('ends on SIGTERM while it starts, and leaves no listener', async () => {
     const env = await working();

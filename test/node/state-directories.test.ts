@@ -7,6 +7,7 @@ import { environment, freePort, NodeProcess, until } from '../support/node-proce
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';
 import { newDirectory } from '../support/directory.ts';
+import { LINUX, needs } from '../support/requirements.ts';
 
 const BUDGET_MS = 30_000;
 const PLAIN = new URL('../support/plain-file-system.ts', import.meta.url).href;
@@ -62,7 +63,7 @@ describe('a state directory', () => {
     ['behind a symbolic link', () => (mkdirSync(join(parent, 'real')), link('real', 'link'))],
     ['very long', () => join(parent, 'x'.repeat(120), 'y'.repeat(120))],
   ];
-  it.each(volume(places.slice(0, 1), places))('serves that is %s', async (_what, make) => {
+  needs(LINUX).it.each(volume(places.slice(0, 1), places))('serves that is %s', async (_what, make) => {
     await serves(make());
   });
 
@@ -80,12 +81,9 @@ describe('a state directory', () => {
 
   const fat = mountFat();
   afterAll(() => fat.unmount());
-  (fat.why === null ? it : it.skip)(
-    `serves on FAT${fat.why === null ? '' : `: SKIPPED, ${fat.why}`}`,
-    async () => {
-      await serves(join(fat.dir, 'state'));
-    },
-  );
+  needs({ description: 'a mounted FAT image', isMet: fat.isMounted }).it('serves on FAT', async () => {
+    await serves(join(fat.dir, 'state'));
+  });
 
   function link(to: string, name: string): string {
     symlinkSync(to, join(parent, name));
@@ -95,8 +93,7 @@ describe('a state directory', () => {
 
 interface Fat {
   readonly dir: string;
-  /** there is none */
-  readonly why: string | null;
+  readonly isMounted: boolean;
   readonly unmount: () => void;
 }
 
@@ -107,10 +104,10 @@ function mountFat(): Fat {
   const image = join(base, 'image');
   const script = 'truncate -s 64M "$0" && mkfs.vfat "$0" >/dev/null && mount -o loop "$0" "$1"';
   const made = spawnSync('sh', ['-c', script, image, dir], { encoding: 'utf8' });
-  const why = made.status === 0 ? null : (made.stderr.trim().split('\n')[0] ?? 'it cannot be mounted');
+  const isMounted = made.status === 0;
   const unmount = (): void => {
-    if (why === null) spawnSync('umount', [dir]);
+    if (isMounted) spawnSync('umount', [dir]);
     rmSync(base, { recursive: true, force: true });
   };
-  return { dir, why, unmount };
+  return { dir, isMounted, unmount };
 }

@@ -7,6 +7,7 @@ import { Flood } from '../support/flood.ts';
 import { call } from '../support/http-client.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { LOOPBACK_RANGE, needs } from '../support/requirements.ts';
 
 const BUDGET_MS = 90_000;
 const TOKEN = 'J8kq2vXw7RtY4mNp9ZcL';
@@ -48,7 +49,7 @@ describe('a node without a token', () => {
   });
 });
 
-it(
+needs(LOOPBACK_RANGE).it(
   'serves probes, an operator and a new member while one address holds thousands of sockets',
   async () => {
     const p2p = await freePort();

@@ -9,6 +9,7 @@ import { mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:f
 import { join } from 'node:path';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
+import { checkProgram, LINUX, MOUNTS, needs, SIGNALS } from '../support/requirements.ts';
 
 const BUDGET_MS = 20_000;
 
@@ -31,57 +32,61 @@ describe('a node', () => {
     await node.close();
   });
 
-  it('keeps running when the reader of its output is gone, counts the lost lines, and exits 0', async () => {
-    node.start(env);
-    await node.says('LATTICE READY', BUDGET_MS);
-    node.closeOutput();
-    await until(async () => {
-      node.kill('SIGUSR2');
-      return (await droppedLines(url, 'stdout', 'gone')) > 1 ? true : null;
-    }, [node]);
-    expect((await talk(keyUrl(url, 'key'), 'PUT', { value: 1 })).status).toBe(201);
-    node.kill('SIGTERM');
-    expect(await node.ended(5_000)).toBe(0);
-  });
+  needs(SIGNALS).it(
+    'keeps running when the reader of its output is gone, counts the lost lines, and exits 0',
+    async () => {
+      node.start(env);
+      await node.says('LATTICE READY', BUDGET_MS);
+      node.closeOutput();
+      await until(async () => {
+        node.kill('SIGUSR2');
+        return (await droppedLines(url, 'stdout', 'gone')) > 1 ? true : null;
+      }, [node]);
+      expect((await talk(keyUrl(url, 'key'), 'PUT', { value: 1 })).status).toBe(201);
+      node.kill('SIGTERM');
+      expect(await node.ended(5_000)).toBe(0);
+    },
+  );
 
-  it('keeps running while its terminal is stopped (Ctrl-S), and prints everything once resumed (Ctrl-Q)', async () => {
-    if (isMissing('script')) return skipped('a terminal: there is no `script` here');
-    const pidFile = join(node.directory, 'pid');
-    const inside = `stty ixon; echo $$ > "${pidFile}"; exec "$NODE" "$MAIN"`;
-    const outside = `NODE=$1 MAIN=$2 exec script -qfec '${inside}' /dev/null`;
-    node.start(env, [], ['sh', '-c', outside, 'sh']);
-    await node.says('LATTICE READY', BUDGET_MS);
-    const pid = Number(readFileSync(pidFile, 'utf8'));
-    node.type('\u0013');
-    const told = (): number => node.output.split('SIGUSR2 is ignored').length - 1;
-    // The terminal stops in its own time: until then lines arrive.
-    let sent = 0;
-    const statuses = new Set<number>();
-    await until(async () => {
-      const before = told();
-      process.kill(pid, 'SIGUSR2');
-      sent += 1;
-      statuses.add((await talk(keyUrl(url, `key-${sent}`), 'PUT', { value: 1 })).status);
-      return sent > 5 && told() === before ? true : null;
-    }, [node]);
-    expect([...statuses]).toEqual([201]);
-    for (let n = 0; n < 5; n += 1) {
-      process.kill(pid, 'SIGUSR2');
-      expect((await talk(keyUrl(url, `stopped-${n}`), 'PUT', { value: 1 })).status).toBe(201);
-    }
-    const whileStopped = told();
-    node.type('\u0011');
-    await until(async () => (told() > whileStopped ? true : null), [node]);
-    node.type('\u0013');
-    process.kill(pid, 'SIGTERM');
-    expect(await node.ended(5_000)).toBe(0);
-  });
+  needs(LINUX, checkProgram('script')).it(
+    'keeps running while its terminal is stopped (Ctrl-S), and prints everything once resumed (Ctrl-Q)',
+    async () => {
+      const pidFile = join(node.directory, 'pid');
+      const inside = `stty ixon; echo $$ > "${pidFile}"; exec "$NODE" "$MAIN"`;
+      const outside = `NODE=$1 MAIN=$2 exec script -qfec '${inside}' /dev/null`;
+      node.start(env, [], ['sh', '-c', outside, 'sh']);
+      await node.says('LATTICE READY', BUDGET_MS);
+      const pid = Number(readFileSync(pidFile, 'utf8'));
+      node.type('\u0013');
+      const told = (): number => node.output.split('SIGUSR2 is ignored').length - 1;
+      // The terminal stops in its own time: until then lines arrive.
+      let sent = 0;
+      const statuses = new Set<number>();
+      await until(async () => {
+        const before = told();
+        process.kill(pid, 'SIGUSR2');
+        sent += 1;
+        statuses.add((await talk(keyUrl(url, `key-${sent}`), 'PUT', { value: 1 })).status);
+        return sent > 5 && told() === before ? true : null;
+      }, [node]);
+      expect([...statuses]).toEqual([201]);
+      for (let n = 0; n < 5; n += 1) {
+        process.kill(pid, 'SIGUSR2');
+        expect((await talk(keyUrl(url, `stopped-${n}`), 'PUT', { value: 1 })).status).toBe(201);
+      }
+      const whileStopped = told();
+      node.type('\u0011');
+      await until(async () => (told() > whileStopped ? true : null), [node]);
+      node.type('\u0013');
+      process.kill(pid, 'SIGTERM');
+      expect(await node.ended(5_000)).toBe(0);
+    },
+  );
 
-  it('goes on with a log file whose disk was full', async () => {
+  needs(MOUNTS).it('goes on with a log file whose disk was full', async () => {
     const disk = join(node.directory, 'disk');
     mkdirSync(disk);
-    if (!mounted('-t', 'tmpfs', '-o', 'size=64k', 'aethel-test', disk))
-      return skipped('a full disk: mounting a tmpfs is not permitted here');
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64k', 'aethel-test', disk]);
     cleanUps.push(() => execFileSync('umount', [disk]));
     const file = join(disk, 'node.log');
     const filler = join(disk, 'filler');
@@ -103,20 +108,14 @@ describe('a node', () => {
     expect(readFileSync(file, 'utf8').trimEnd().split('\n').at(-1)).toMatch(/\[STARTUP\] Stopped$/);
   });
 
-  it('serves while its resolver never answers, and stops within five seconds', async () => {
+  needs(MOUNTS).it('serves while its resolver never answers, and stops within five seconds', async () => {
     const resolver = createSocket('udp4');
-    try {
-      resolver.bind(53, '127.53.17.1');
-      await once(resolver, 'listening');
-    } catch {
-      return skipped('a resolver: its port is not permitted here');
-    }
+    resolver.bind(53, '127.53.17.1');
+    await once(resolver, 'listening');
     cleanUps.push(() => resolver.close());
     const resolv = join(node.directory, 'resolv.conf');
     writeFileSync(resolv, 'nameserver 127.53.17.1\n');
     const inside = 'mount --bind "$RESOLV" /etc/resolv.conf && exec "$@"';
-    if (!mounted('--bind', resolv, resolv)) return skipped('a resolver: mounts are not permitted here');
-    execFileSync('umount', [resolv]);
     const peers = [1, 2, 3, 4, 5, 6].map((n) => `http://member-${n}.lattice.test:8000`);
     const more = {
       AETHEL_DISCOVERY_DNS: 'nodes.lattice.test',
@@ -135,13 +134,13 @@ describe('a node', () => {
     expect(node.output).toContain('[STARTUP] Stopped');
   });
 
-  it('says in one line that it has too few file descriptors, and exits 2', async () => {
+  needs(LINUX).it('says in one line that it has too few file descriptors, and exits 2', async () => {
     node.start(env, [], ['sh', '-c', 'ulimit -n 24; exec "$@"', 'sh']);
     expect(await node.ended(BUDGET_MS)).toBe(2);
     expect(node.output).toMatch(/^aethel: file descriptors: 24 allowed, about \d+ needed.*\n$/);
   });
 
-  it('outlives clients that take every file descriptor', async () => {
+  needs(LINUX).it('outlives clients that take every file descriptor', async () => {
     node.start(env, [], ['sh', '-c', 'ulimit -n 64; exec "$@"', 'sh']);
     await node.says('LATTICE READY', BUDGET_MS);
     const answers = await Promise.allSettled(
@@ -167,24 +166,6 @@ async function droppedLines(url: string, sink: string, reason: string): Promise<
   return Number(found);
 }
 
-function isMissing(command: string): boolean {
-  try {
-    execFileSync('sh', ['-c', `command -v ${command}`], { stdio: 'ignore' });
-    return false;
-  } catch {
-    return true;
-  }
-}
-
-function mounted(...words: readonly string[]): boolean {
-  try {
-    execFileSync('mount', [...words], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /** Block by block, then byte by byte, until there is no room. */
 function fill(file: string): void {
   for (const bytes of [4_096, 1]) {
@@ -194,8 +175,4 @@ function fill(file: string): void {
       if (!String(error).includes('ENOSPC')) throw error;
     }
   }
-}
-
-function skipped(what: string): void {
-  process.stdout.write(`SKIPPED: ${what}\n`);
 }

@@ -11,13 +11,14 @@ import { fileURLToPath } from 'node:url';
 import { useClosables } from '../support/closables.ts';
 import { newDirectory } from '../support/directory.ts';
 import { startedNode, until, type NodeProcess } from '../support/node-process.ts';
-import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../support/throw-away-ca.ts';
+import { needs, OPENSSL } from '../support/requirements.ts';
 
 const MAIN = fileURLToPath(new URL('../../node/main.ts', import.meta.url));
 const BUDGET_MS = 60_000;
 const nodes = useClosables<NodeProcess>();
 
-(hasOpenssl() ? it : it.skip)(
+needs(OPENSSL).it(
   'a running node takes its next certificate from the same files',
   async () => {
     const dir = newDirectory();

@@ -6,6 +6,7 @@ import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
+import { needs, SIGNALS } from '../support/requirements.ts';
 
 interface Place {
   readonly url: string;
@@ -16,31 +17,35 @@ interface Place {
 describe('two nodes with one state directory', () => {
   const nodes = useClosables<NodeProcess>();
 
-  it('are detected by a member that knows both: the younger stops writing, the older goes on', async () => {
-    const [a, copy, c] = await places(3);
-    const member = begin({ ...c.env, ...linked(a) });
-    const original = await usedOnce(a);
-    begin({ ...a.env, ...linked(c) }, original);
-    await written(a, 'before', nodes);
-    await until(async () => (await ready(a)).status === 200 || null, nodes);
-    // The copy writes only until it hears of the original, so the others are frozen until it has written.
-    for (const node of [member, original]) node.kill('SIGSTOP');
-    const twin = begin({ ...copy.env, ...linked(c) }, copied(original));
-    await until(async () => ((await put(copy, 'early')).status < 300 ? true : null), nodes);
-    for (const node of [member, original]) node.kill('SIGCONT');
+  needs(SIGNALS).it(
+    'are detected by a member that knows both: the younger stops writing, the older goes on',
+    async () => {
+      const [a, copy, c] = await places(3);
+      const member = begin({ ...c.env, ...linked(a) });
+      const original = await usedOnce(a);
+      begin({ ...a.env, ...linked(c) }, original);
+      await written(a, 'before', nodes);
+      await until(async () => (await ready(a)).status === 200 || null, nodes);
+      // The copy writes only until it hears of the original, so the others are frozen until it has written.
+      for (const node of [member, original]) node.kill('SIGSTOP');
+      const twin = begin({ ...copy.env, ...linked(c) }, copied(original));
+      await until(async () => ((await put(copy, 'early')).status < 300 ? true : null), nodes);
+      for (const node of [member, original]) node.kill('SIGCONT');
 
-    await stopped(copy);
-    await twin.says(/two live processes have the identity/, 20_000);
-    await original.says(/This one is the older and continues/, 20_000);
-    await member.says(/the younger one stops writing/, 20_000);
-    expect(await put(a, 'after')).toMatchObject({ status: 201 });
-    expect((await ready(a)).status).toBe(200);
-    // What the younger one wrote before it knew is everywhere, as what the older one wrote is; the younger still
-    // serves.
-    for (const place of [a, copy, c])
-      for (const key of ['before', 'early', 'after'])
-        await until(async () => ((await get(place, key)) === 200 ? true : null), nodes);
-  }, 120_000);
+      await stopped(copy);
+      await twin.says(/two live processes have the identity/, 20_000);
+      await original.says(/This one is the older and continues/, 20_000);
+      await member.says(/the younger one stops writing/, 20_000);
+      expect(await put(a, 'after')).toMatchObject({ status: 201 });
+      expect((await ready(a)).status).toBe(200);
+      // What the younger one wrote before it knew is everywhere, as what the older one wrote is; the younger still
+      // serves.
+      for (const place of [a, copy, c])
+        for (const key of ['before', 'early', 'after'])
+          await until(async () => ((await get(place, key)) === 200 ? true : null), nodes);
+    },
+    120_000,
+  );
 
   it('find out where they know only each other, by one address', async () => {
     const [a, copy] = await places(2);

@@ -27,7 +27,7 @@ it(
   async () => {
     const probe = join(newDirectory(), 'probe.cjs');
     writeFileSync(probe, PROBE);
-    const { node } = await startedNode(nodes, { NODE_OPTIONS: `--require ${probe}` });
+    const { node } = await startedNode(nodes, { NODE_OPTIONS: `--require ${JSON.stringify(probe)}` });
     await node.says('--invocation-count-for-turbofan=30000 before', BUDGET_MS);
     expect(node.output.match(/ before \[.*\]/g)).toEqual(Array.from({ length: 4 }, () => ' before []'));
   },

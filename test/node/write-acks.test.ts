@@ -4,6 +4,7 @@ import type { ProcessCluster } from '../../chaos/lattice/cluster/processes/clust
 import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
+import { needs, SIGNALS } from '../support/requirements.ts';
 
 describe('a write that waits for members', () => {
   let cluster: ProcessCluster;
@@ -42,31 +43,35 @@ describe('a write that waits for members', () => {
     expect((await put(url, 'unsigned', 'w=all')).body).not.toHaveProperty('acknowledgements');
   }, 30_000);
 
-  it('is answered by a majority while one member is down, and told so when all were asked for', async () => {
-    const [author, , away] = cluster.nodes;
-    if (author === undefined || away === undefined) throw new Error('three nodes');
-    expect(await put(author.url, 'm', 'w=majority')).toMatchObject({ status: 201 });
-    await away.freeze();
-    expect(await put(author.url, 'm', 'w=majority&timeout_ms=3000')).toMatchObject({ status: 200 });
-    const late = await put(author.url, 'late', 'w=all&timeout_ms=3000');
-    expect(late).toMatchObject({ status: 504, body: { accepted: true, acks: 2 } });
-    await poll(async () => ((await peersOf(author.url)) < 2 ? true : null), {
-      everyMs: 50,
-      budgetMs: 10_000,
-    });
-    const refused = await poll(
-      async () => {
-        const answer = await put(author.url, 'never', 'w=all&timeout_ms=300');
-        return answer.status === 503 ? answer : null;
-      },
-      { everyMs: 200, budgetMs: 20_000 },
-    );
-    expect(refused?.status).toBe(503);
-    await away.thaw();
-    await meshed(author.url, 2);
-    expect(await valueOf(author.url, 'late')).toBe('1');
-    expect(await put(author.url, 'again', 'w=3')).toMatchObject({ status: 201, body: { acks: 3 } });
-  }, 90_000);
+  needs(SIGNALS).it(
+    'is answered by a majority while one member is down, and told so when all were asked for',
+    async () => {
+      const [author, , away] = cluster.nodes;
+      if (author === undefined || away === undefined) throw new Error('three nodes');
+      expect(await put(author.url, 'm', 'w=majority')).toMatchObject({ status: 201 });
+      await away.freeze();
+      expect(await put(author.url, 'm', 'w=majority&timeout_ms=3000')).toMatchObject({ status: 200 });
+      const late = await put(author.url, 'late', 'w=all&timeout_ms=3000');
+      expect(late).toMatchObject({ status: 504, body: { accepted: true, acks: 2 } });
+      await poll(async () => ((await peersOf(author.url)) < 2 ? true : null), {
+        everyMs: 50,
+        budgetMs: 10_000,
+      });
+      const refused = await poll(
+        async () => {
+          const answer = await put(author.url, 'never', 'w=all&timeout_ms=300');
+          return answer.status === 503 ? answer : null;
+        },
+        { everyMs: 200, budgetMs: 20_000 },
+      );
+      expect(refused?.status).toBe(503);
+      await away.thaw();
+      await meshed(author.url, 2);
+      expect(await valueOf(author.url, 'late')).toBe('1');
+      expect(await put(author.url, 'again', 'w=3')).toMatchObject({ status: 201, body: { acks: 3 } });
+    },
+    90_000,
+  );
 });
 
 async function put(url: string, key: string, query: string) {

@@ -4,15 +4,14 @@ import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { NodeMetrics } from '../../node/observe/metrics.ts';
 import { FakeLattice } from '../support/fake-lattice.ts';
+import { checkProgram, needs } from '../support/requirements.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const DIR = `${ROOT}/compose/observability`;
 const read = (file: string): string => readFileSync(`${DIR}/${file}`, 'utf8');
 const alerts = Array.from(read('alerts.yml').matchAll(/alert: (\w+)/g), ([, name = '']) => name);
 
-const promtool = spawnSync('promtool', ['--version']).error === undefined ? it : it.skip;
-
-promtool('each alert fires when it should, and not before', () => {
+needs(checkProgram('promtool')).it('each alert fires when it should, and not before', () => {
   const tests = spawnSync('promtool', ['test', 'rules', 'alerts.test.yml'], { cwd: DIR, encoding: 'utf8' });
   expect(tests.stdout + tests.stderr).toContain('SUCCESS');
   expect(tests.status).toBe(0);

@@ -8,9 +8,9 @@ import { ROOT } from '../../scripts/packing.ts';
 import { TOOLS } from '../kubernetes/tools.ts';
 import { docker, run } from '../secondday/docker.ts';
 import { CLUSTER_KEY } from '../support/cluster-keys.ts';
-import { hasMicromamba } from '../support/conda.ts';
 import { newDirectory } from '../support/directory.ts';
 import { simulatedPack } from '../support/lab/simulated-pack.ts';
+import { checkProgram, needs } from '../support/requirements.ts';
 import { Project } from './project.ts';
 
 const TSC = 'tsc --strict --target esnext --types node,jest';
@@ -124,7 +124,7 @@ describe('the release', () => {
     }
   });
 
-  (hasMicromamba() ? it : it.skip)('has a chart that Helm renders with that image', async () => {
+  needs(checkProgram('micromamba')).it('has a chart that Helm renders with that image', async () => {
     const rendered = await render(tarball('aethel'));
     expect(rendered).toContain(`image: "${IMAGE}"`);
     expect(rendered).toBe(await render(path.join(ROOT, 'kubernetes/chart')));

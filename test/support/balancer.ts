@@ -6,6 +6,7 @@ import { connect } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { newDirectory } from './directory.ts';
 import { freePort, until } from './node-process.ts';
+import type { Requirement } from './requirements.ts';
 
 export type Program = 'nginx' | 'haproxy';
 
@@ -18,8 +19,9 @@ export interface Balancer {
 /** Debian leaves /usr/sbin out of a user's path. */
 const env = { PATH: `${process.env['PATH']}${delimiter}/usr/sbin` };
 
-export function isInstalled(program: Program): boolean {
-  return process.platform !== 'win32' && spawnSync(program, ['-v'], { env }).status === 0;
+export function checkBalancer(program: Program): Requirement {
+  const isMet = process.platform !== 'win32' && spawnSync(program, ['-v'], { env }).status === 0;
+  return { description: program, isMet };
 }
 
 /** @param more one more line of settings */

@@ -6,7 +6,7 @@
  *     tests start some hundred nodes. NodeProcess starts what BUILT_NODE names.
  */
 import { execFileSync } from 'node:child_process';
-import { rmSync, symlinkSync } from 'node:fs';
+import { renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { makeDirectoryOfRun } from './directory.ts';
@@ -18,8 +18,20 @@ export default function buildNode(): void {
   execFileSync(process.execPath, [join(ROOT, 'scripts/build.ts'), dist], {
     stdio: ['ignore', 'ignore', 'inherit'],
   });
-  // A test may replace parts of a package before the node loads it: both must load the same copy.
-  rmSync(join(dist, 'node_modules'), { recursive: true });
-  symlinkSync(join(ROOT, 'node_modules'), join(dist, 'node_modules'), 'junction');
+  linkPackages(dist);
   process.env['BUILT_NODE'] = join(dist, 'aethel-node.mjs');
+}
+
+/** A test may replace parts of a package before the node loads it, so both must load the same copy. */
+function linkPackages(dist: string): void {
+  const link = join(dist, 'packages');
+  try {
+    symlinkSync(join(ROOT, 'node_modules'), link, 'junction');
+  } catch (error) {
+    // Wine has no links. The bundle then keeps its own packages, which suits all other tests.
+    if ((error as NodeJS.ErrnoException).code === 'ENOTSUP') return;
+    throw error;
+  }
+  rmSync(join(dist, 'node_modules'), { recursive: true });
+  renameSync(link, join(dist, 'node_modules'));
 }

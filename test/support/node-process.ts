@@ -56,8 +56,10 @@ export class NodeProcess {
     return existsSync(file) ? Number(readFileSync(file, 'utf8').split(' ')[1]) / 1e6 : 0;
   }
 
+  /** Windows has no SIGTERM. There, closing the IPC channel starts the same shutdown. */
   kill(signal: NodeJS.Signals): void {
-    this.#child?.kill(signal);
+    if (signal !== 'SIGTERM' || process.platform !== 'win32') this.#child?.kill(signal);
+    else if (this.#child?.connected === true) this.disconnect();
   }
 
   type(text: string): void {

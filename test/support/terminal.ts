@@ -56,7 +56,8 @@ export class Terminal {
   /** Sends Ctrl-C to the command of `start`, and waits until all its processes have ended. */
   async interrupt(): Promise<void> {
     await this.run(`kill -INT -- -$job; wait $job || [ $? = 130 ]
-      timeout 120 bash -c "while kill -0 -- -$job; do sleep 0.2; done"`);
+      for _ in {1..600}; do kill -0 -- -$job || break; sleep 0.2; done
+      if kill -0 -- -$job; then false; fi`);
   }
 
   async close(): Promise<void> {

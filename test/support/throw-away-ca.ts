@@ -16,15 +16,6 @@ export interface ThrowAwayCa {
   readonly end: () => void;
 }
 
-export function hasOpenssl(): boolean {
-  try {
-    execFileSync('openssl', ['version'], { stdio: 'ignore' });
-    return true;
-  } catch {
-    return false;
-  }
-}
-
 /** @param names in the notation of certificates: `DNS:member.test`, `IP:127.0.0.1` */
 export function throwAwayCa(names: readonly string[], days = 2): ThrowAwayCa {
   const dir = newDirectory();

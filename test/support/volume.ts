@@ -2,6 +2,8 @@
  * How much a test tries. `npm test` proves each claim with little; `npm run test:full` proves the same claims with
  * much: more kills, more seeds, more kinds of damage. CI runs both.
  */
+import { needs, type Requirement } from './requirements.ts';
+
 const isFull = Reflect.get(globalThis, 'isFullVolume') === true;
 
 export function volume<T>(quick: T, full: T): T {
@@ -9,7 +11,8 @@ export function volume<T>(quick: T, full: T): T {
 }
 
 /** For a claim that is too slow for `npm test`. */
-export const itInFull = isFull ? it : it.skip;
+export const FULL_VOLUME: Requirement = { description: '`npm run test:full`', isMet: isFull };
+export const itInFull = needs(FULL_VOLUME).it;
 
 /** A seed or an amount that the caller may set: `ROUNDS=200 npm test -- durability`. */
 export function integerFromEnv(name: string, whenAbsent: number): number {

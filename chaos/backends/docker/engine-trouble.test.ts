@@ -10,6 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
+import { needs, UNIX_SOCKETS } from '../../../test/support/requirements.ts';
 
 describe('an engine that is not to be reached', () => {
   const directory = newDirectory();
@@ -28,7 +29,7 @@ describe('an engine that is not to be reached', () => {
     expect(JSON.stringify(trouble)).not.toContain('hunter2');
   });
 
-  it('by a socket that is missing, or no socket, or that nobody listens at', async () => {
+  needs(UNIX_SOCKETS).it('by a socket that is missing, or no socket, or that nobody listens at', async () => {
     expect((await at(`unix://${directory}/none.sock`))?.what).toContain('that socket is not there');
     const file = path.join(directory, 'file');
     writeFileSync(file, '');
@@ -64,7 +65,7 @@ describe('an engine that is not to be reached', () => {
     expect(await asked(400)).toContain('wants TLS: set DOCKER_TLS_VERIFY=1');
   });
 
-  it('because this user may not use its socket, and names the group that may', () => {
+  needs(UNIX_SOCKETS).it('because this user may not use its socket, and names the group that may', () => {
     const socket = path.join(directory, 'docker.sock');
     const module = fileURLToPath(new URL('engine-trouble.ts', import.meta.url));
     const program = `

@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { Shell, ShellPool, SHELLS_MAX } from './shell.ts';
+import { needs, POSIX_SHELL } from '../../../test/support/requirements.ts';
 
 function started() {
   const bash = spawn('bash', { stdio: ['pipe', 'pipe', 'ignore'] });
   return { bash, shell: new Shell(bash.stdin, bash.stdout) };
 }
 
-(process.platform === 'win32' ? describe.skip : describe)('a shell that stays open', () => {
+needs(POSIX_SHELL).describe('a shell that stays open', () => {
   it('passes every word as it is, and tells both outputs and the exit code of each command', async () => {
     const { bash, shell } = started();
     const word = `it's "$HOME" \`id\`;\n\\ é`;

@@ -6,6 +6,7 @@ import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { eventually } from '../../../test/support/http-client.ts';
 import type { HttpServer } from '../server/server.ts';
+import { LOOPBACK_RANGE, needs } from '../../../test/support/requirements.ts';
 
 const HEALTH = '/health';
 const STATUS = '/api/lattice/p2p/status';
@@ -32,17 +33,20 @@ describe('connections beyond the limit', () => {
     expect(await get(idle[0], HEALTH)).toBe('200');
   });
 
-  it('replace only connections of their own address when that one has the most', async () => {
-    const { open, get } = await start({ connectionsMax: 5 });
-    const other = await open('127.0.0.2');
-    const crowd: Client[] = [];
-    for (let i = 0; i < 20; i += 1) crowd.push(await open('127.0.0.1'));
-    await eventually(() => crowd.filter(({ isClosed }) => !isClosed).length === 4);
-    expect(await get(other, KEY)).toBe('404');
-    expect(await get(await open('127.0.0.3'), KEY)).toBe('404');
-  });
+  needs(LOOPBACK_RANGE).it(
+    'replace only connections of their own address when that one has the most',
+    async () => {
+      const { open, get } = await start({ connectionsMax: 5 });
+      const other = await open('127.0.0.2');
+      const crowd: Client[] = [];
+      for (let i = 0; i < 20; i += 1) crowd.push(await open('127.0.0.1'));
+      await eventually(() => crowd.filter(({ isClosed }) => !isClosed).length === 4);
+      expect(await get(other, KEY)).toBe('404');
+      expect(await get(await open('127.0.0.3'), KEY)).toBe('404');
+    },
+  );
 
-  it('replace connections of the address that has the most', async () => {
+  needs(LOOPBACK_RANGE).it('replace connections of the address that has the most', async () => {
     const { open, get } = await start({ connectionsMax: 5 });
     const few = [await open('127.0.0.2')];
     for (let i = 0; i < 4; i += 1) await open('127.0.0.1');
@@ -97,17 +101,20 @@ describe('connections beyond the limit', () => {
   });
 });
 
-it('leave members and health served beside 4,300 idle connections of one address, at the default limits', async () => {
-  const { open, get } = await start({});
-  const crowd: Client[] = [];
-  // In waves that fit the listen queue of the socket.
-  while (crowd.length < 4_300)
-    crowd.push(...(await Promise.all(Array.from({ length: 100 }, () => open('127.0.0.1')))));
-  await eventually(() => crowd.filter(({ isClosed }) => !isClosed).length === 4_224);
-  expect(await get(await open('127.0.0.1'), HEALTH)).toBe('200');
-  expect(await get(await open('127.0.0.1'), '/api/lattice/state', MEMBER)).toBe('200');
-  expect(await get(await open('127.0.0.2'), KEY)).toBe('404');
-});
+needs(LOOPBACK_RANGE).it(
+  'leave members and health served beside 4,300 idle connections of one address, at the default limits',
+  async () => {
+    const { open, get } = await start({});
+    const crowd: Client[] = [];
+    // In waves that fit the listen queue of the socket.
+    while (crowd.length < 4_300)
+      crowd.push(...(await Promise.all(Array.from({ length: 100 }, () => open('127.0.0.1')))));
+    await eventually(() => crowd.filter(({ isClosed }) => !isClosed).length === 4_224);
+    expect(await get(await open('127.0.0.1'), HEALTH)).toBe('200');
+    expect(await get(await open('127.0.0.1'), '/api/lattice/state', MEMBER)).toBe('200');
+    expect(await get(await open('127.0.0.2'), KEY)).toBe('404');
+  },
+);
 
 it.each([
   [Infinity, 4224, 4096],

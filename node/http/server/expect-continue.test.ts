@@ -4,7 +4,8 @@ import { request as plainRequest, type IncomingMessage } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../../test/support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../../test/support/throw-away-ca.ts';
+import { OPENSSL } from '../../../test/support/requirements.ts';
 
 const TOKEN = 'a-token-b7c2e9d4';
 const KEY = '/api/lattice/state/k';
@@ -18,7 +19,7 @@ const OPERATIONS = ['members', 'restores', 'audit/gaps'].map(
   (path) => ['POST', `/api/lattice/${path}`] as const,
 );
 
-describe.each(hasOpenssl() ? ['http', 'https'] : ['http'])('over %s', (scheme) => {
+describe.each(OPENSSL.isMet ? ['http', 'https'] : ['http'])('over %s', (scheme) => {
   const server = apiServer({ api: new FakeLattice() }, { apiToken: TOKEN });
   let ca: ThrowAwayCa | null = null;
   beforeAll(async () => {

@@ -9,14 +9,15 @@ import { apiServer } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call } from '../../../test/support/http-client.ts';
-import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../../test/support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../../test/support/throw-away-ca.ts';
 import { HttpServer } from './server.ts';
 import { TlsListener, type TlsOptions } from './tls-listener.ts';
+import { needs, OPENSSL } from '../../../test/support/requirements.ts';
 
 const STATUS = '/api/lattice/p2p/status';
 const PUT = 'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n12';
 
-(hasOpenssl() ? describe : describe.skip)('a node with a certificate', () => {
+needs(OPENSSL).describe('a node with a certificate', () => {
   let ca: ThrowAwayCa;
   const servers = useClosables<HttpServer>();
   beforeAll(() => {

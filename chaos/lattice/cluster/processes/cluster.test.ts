@@ -18,6 +18,7 @@ import type { FaultSpec } from '../../../core/fault-spec.ts';
 import { poll } from '../../../core/util/poll.ts';
 import type { Lungs } from '../lungs.ts';
 import { onLungs } from '../lungs.ts';
+import { LINUX, needs, SIGNALS } from '../../../../test/support/requirements.ts';
 
 const FAKE = fileURLToPath(new URL('../../../../test/support/lab/fake-node.ts', import.meta.url));
 
@@ -75,7 +76,7 @@ describe('the process cluster', () => {
     expect(await node(1).logs()).toContain(`fake node node2 in ${path.join(cluster.directory, 'node2')}`);
   });
 
-  it('tells of a node that ends by itself, and of none that it ends itself', async () => {
+  needs(SIGNALS).it('tells of a node that ends by itself, and of none that it ends itself', async () => {
     await node(1).kill();
     await node(1).start();
     await node(1).stop();
@@ -142,7 +143,7 @@ describe('the process cluster', () => {
     expect((await cut.heal(UNPROBED)).ok).toBe(true);
   });
 
-  it.each([
+  needs(SIGNALS).it.each([
     { kind: 'kill', nodes: ['node3'] },
     { kind: 'freeze', nodes: ['node3'], how: 'sigstop' },
   ] as const)('proves a $kind by what the ports say, and its end', async (spec) => {
@@ -175,15 +176,18 @@ describe('the process cluster', () => {
     expect(() => cluster.fault(absent)).toThrow(FaultUnsupportedError);
   });
 
-  it('tells when a node was launched, when it answered and served, and what it has cost', async () => {
-    const launchedBefore = Date.now();
-    await node(1).stop();
-    const report = await node(1).start();
-    expect(report.launchedAt).toBeGreaterThanOrEqual(launchedBefore);
-    expect(report.answersAt).toBeGreaterThanOrEqual(report.launchedAt);
-    expect(report.servesAt).toBeGreaterThanOrEqual(report.answersAt);
-    expect(await node(1).cpuMs()).toBeGreaterThan(0);
-  });
+  needs(LINUX).it(
+    'tells when a node was launched, when it answered and served, and what it has cost',
+    async () => {
+      const launchedBefore = Date.now();
+      await node(1).stop();
+      const report = await node(1).start();
+      expect(report.launchedAt).toBeGreaterThanOrEqual(launchedBefore);
+      expect(report.answersAt).toBeGreaterThanOrEqual(report.launchedAt);
+      expect(report.servesAt).toBeGreaterThanOrEqual(report.answersAt);
+      expect(await node(1).cpuMs()).toBeGreaterThan(0);
+    },
+  );
 
   it('kills and starts again', async () => {
     const before = node(2).pid;
@@ -195,7 +199,7 @@ describe('the process cluster', () => {
     expect(await text(`${node(2).url}/health`)).toContain('healthy');
   });
 
-  it('stops by SIGTERM, also what is frozen', async () => {
+  needs(SIGNALS).it('stops by SIGTERM, also what is frozen', async () => {
     await node(1).freeze();
     expect(node(1).state).toBe('frozen');
     expect((await node(1).stop()).graceful).toBe(true);

@@ -6,7 +6,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { forwardProxy, type ForwardProxy } from '../../../../test/support/forward-proxy.ts';
 import { poolFor } from './proxies.ts';
-import { hasOpenssl, throwAwayCa, type ThrowAwayCa } from '../../../../test/support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../../../test/support/throw-away-ca.ts';
 import {
   clockOff,
   eventsOf,
@@ -17,6 +17,7 @@ import {
   World,
   type TestLung,
 } from '../../../../test/support/http-lung-world.ts';
+import { needs, OPENSSL } from '../../../../test/support/requirements.ts';
 
 const PEER = nodeId(2);
 
@@ -110,8 +111,7 @@ describe('HttpLung behind a proxy', () => {
     expect(proxy.asked).toEqual([]);
   });
 
-  const describeTls = hasOpenssl() ? describe : describe.skip;
-  describeTls('over TLS with a private CA (skipped without openssl)', () => {
+  needs(OPENSSL).describe('over TLS with a private CA (skipped without openssl)', () => {
     const trusted = getCACertificates('default');
     let ca: ThrowAwayCa;
     beforeAll(() => {
