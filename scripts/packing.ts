@@ -45,6 +45,11 @@ export async function compile(tsconfig: string, outDir: string): Promise<void> {
 
 /** Runs a program in the checkout. @returns its standard output; rejects with both outputs */
 export function run(command: string, ...args: readonly string[]): Promise<string> {
+  // On Windows, npm is a batch file, which `execFile` cannot start.
+  const npmScript = process.env['npm_execpath'];
+  if (command === 'npm' && process.platform === 'win32' && npmScript !== undefined)
+    return run(process.execPath, npmScript, ...args);
+
   return new Promise((resolve, reject) => {
     execFile(command, args, { cwd: ROOT, maxBuffer: Infinity }, (error, stdout) => {
       if (error === null) resolve(stdout.trimEnd());

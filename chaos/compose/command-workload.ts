@@ -1,40 +1,16 @@
 /** A command such as `npm test` as a workload. One client runs it again and again, and exit code 0 means `ok`. */
-import { spawn } from 'node:child_process';
-import { addAbortListener, once } from 'node:events';
 import type { Cluster } from '../core/cluster.ts';
 import { hostOf, outlineOf } from '../workloads/custom/host.ts';
 import { handleOf } from '../workloads/custom/module.ts';
 import type { Hosted } from '../workloads/custom/module.ts';
 import type { CallContext, Extensions } from '../workloads/custom/types.ts';
-
-const OUTPUT_CHARS_MAX = 2_000;
+import { runShellCommand } from './shell-command.ts';
 
 export function commandWorkload(command: string, cwd: string): Hosted {
   const extensionsOn = (cluster: Cluster | null): Extensions => {
     const run = async ({ url, id, signal }: CallContext) => {
       const env = { ...process.env, ...portsOf(cluster), LAB_URL: url, LAB_ID: id };
-      // In a process group of its own, so that its children end with it.
-      const child = spawn(command, {
-        cwd,
-        env,
-        shell: true,
-        detached: true,
-        stdio: ['ignore', 'pipe', 'pipe'],
-      });
-      const end = (): void => {
-        try {
-          process.kill(-(child.pid ?? NaN), 'SIGKILL');
-        } catch {
-          // All of it has ended.
-        }
-      };
-      let output = '';
-      for (const stream of [child.stdout, child.stderr])
-        stream.on('data', (chunk: Buffer) => (output = (output + String(chunk)).slice(-OUTPUT_CHARS_MAX)));
-      const listener = addAbortListener(signal, end);
-      const [exitCode] = (await once(child.on('exit', end), 'close').finally(listener[Symbol.dispose])) as [
-        number | null,
-      ];
+      const { exitCode, output } = await runShellCommand(command, { cwd, env, signal });
       return exitCode === 0 || { exitCode: exitCode ?? 137, output };
     };
     return { workloads: { command: { clients: 1, every: 0, calls: { run } } } };

@@ -76,7 +76,7 @@ export interface ClusterNode {
   stop(): Promise<StopReport>;
   /** Stops its processes without ending them: sockets stay open and nothing answers. @returns when */
   freeze(how?: FreezeHow): Promise<number>;
-  /** the default first */
+  /** the default first; none if it cannot be frozen */
   readonly freezeMethods: readonly FreezeHow[];
   /** @returns since when it runs again */
   thaw(): Promise<number>;

@@ -31,10 +31,13 @@ export const freeze: FaultKind<SpecOf<typeof fields>> = {
     signal: { nodes: [first], how: 'sigstop' },
     'control group': { nodes: [first], how: 'cgroup' },
   }),
-  whyNot: ({ how }, { nodes: [node] }) =>
-    how === undefined || node === undefined || node.freezeMethods.includes(how)
-      ? null
-      : `these nodes can be frozen only by ${node.freezeMethods.join(' or ')}`,
+  whyNot: ({ how }, { nodes: [node] }) => {
+    if (node === undefined) return null;
+    if (node.freezeMethods.length === 0)
+      return 'this system cannot freeze processes; run the nodes in containers';
+    if (how === undefined || node.freezeMethods.includes(how)) return null;
+    return `these nodes can be frozen only by ${node.freezeMethods.join(' or ')}`;
+  },
   make: (spec, cluster) =>
     onProcesses(spec.nodes, cluster, stepsOf(spec.how ?? cluster.nodes[0]?.freezeMethods[0])),
 };

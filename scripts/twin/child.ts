@@ -56,8 +56,9 @@ export class NodeChild {
 
   async stop(): Promise<void> {
     if (this.#isGone) return;
-    // Windows has no SIGTERM: there the console's Ctrl-C has reached the node as well.
+    // Windows has no SIGTERM, but a node also shuts down when its IPC channel closes.
     if (!IS_WINDOWS) this.#process.kill('SIGTERM');
+    else if (this.#process.connected) this.#process.disconnect();
     const impatience = setTimeout(() => this.#process.kill('SIGKILL'), STOP_BUDGET_MS);
     await this.ended;
     clearTimeout(impatience);

@@ -100,7 +100,10 @@ async function sweep(bug: Bug, which: 'buggy' | 'fixed' | 'newest', out: string,
 
 async function run(args: readonly string[], env: object): Promise<{ code: unknown; stdout: string }> {
   const options = { cwd: ROOT, env: { ...process.env, ...env } };
-  const child = spawn('npm', ['run', '--silent', ...args], {
+  // On Windows, npm is a batch file, which `spawn` cannot start.
+  const npmScript = process.env['npm_execpath'];
+  const [npm, npmArgs] = npmScript === undefined ? ['npm', []] : [process.execPath, [npmScript]];
+  const child = spawn(npm, [...npmArgs, 'run', '--silent', ...args], {
     ...options,
     stdio: ['ignore', 'pipe', 'inherit'],
   });

@@ -4,6 +4,8 @@ it.each([
   ['an abort', null, 'SIGABRT', true],
   ['an abort in a container', 134, null, true],
   ['a broken page in a container', 139, null, true],
+  ['an access violation on Windows', 0xc000_0005, null, true],
+  ['Ctrl-C on Windows', 0xc000_013a, null, false],
   ['a good end', 0, null, false],
   ['an end that came late', 1, null, false],
   ['our own kill', null, 'SIGKILL', false],

@@ -35,6 +35,7 @@ export const failpoint: FaultKind<Spec, OwnCluster> = {
   },
   whyNot: (spec, cluster) =>
     whyNotOwn(spec, cluster) ??
+    cluster.lacks('onState') ??
     (spec.nodes.length < (spec.points ?? POINTS).filter(needsKeyChange).length
       ? 'each failpoint of a key change needs a node of its own'
       : null),

@@ -69,7 +69,11 @@ export class LedgerProcess {
 
   /** Resolves when the process exists. Thaws a frozen one. */
   async start(): Promise<void> {
-    if (this.#child?.kill('SIGCONT') === true) return;
+    if (this.#child !== null) {
+      // Windows has no SIGCONT, and no frozen processes.
+      if (process.platform !== 'win32') this.#child.kill('SIGCONT');
+      return;
+    }
     const { args, env, logFile, died } = this.options;
     const log = openSync(logFile, 'a');
     // A terminal's Ctrl-C reaches only the lab, and the IPC channel ends the process if the lab dies.

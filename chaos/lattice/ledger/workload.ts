@@ -13,6 +13,12 @@ import { Payers } from './payers.ts';
 /** Each stops the ledger's process beside the node, and lets it run again afterwards. */
 const ACTIONS = { 'kill-ledger': { fields: {} }, 'freeze-ledger': { fields: {} } };
 
+/** The ledger's processes run on the lab's own machine, even if the nodes are containers. */
+function findPlatformLimit(action: string): string | null {
+  const isImpossible = action === 'freeze-ledger' && process.platform === 'win32';
+  return isImpossible ? 'Windows cannot freeze the processes of the ledger; run the lab in WSL' : null;
+}
+
 /** @param program default: this checkout's ledger */
 export function ledgerWorkload(program?: string): Workload {
   return {
@@ -49,7 +55,7 @@ export function ledgerWorkload(program?: string): Workload {
           const isPossible = nodes.every((node) => homes.includes(node));
           return {
             whyNot: isPossible
-              ? whyNoLedger(context)
+              ? (whyNoLedger(context) ?? findPlatformLimit(action))
               : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
             async perform(hold) {
               const { payers } = running ?? {};

@@ -16,7 +16,7 @@ import { Links } from './links.ts';
 import type { Link } from './links.ts';
 import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
 import { DIRECTORY_PREFIX, Reaper, removeLabDirectory, writeRunFile } from '../../../plugin.ts';
-import type { CloseReport, Network } from '../../../plugin.ts';
+import type { Capability, CloseReport, Network } from '../../../plugin.ts';
 import { localCpuTimes } from '../cpu-times.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';
 import { freePorts } from './free-ports.ts';
@@ -113,6 +113,15 @@ export class ProcessCluster implements LatticeCluster {
     }
     await Promise.all(this.#nodes.map((node) => node.start()));
     await this.bank?.admitFirst(this.#nodes);
+  }
+
+  lacks(capability: Capability): string | null {
+    const usesBash = capability === 'onState' || capability === 'changeState';
+    if (usesBash && process.platform === 'win32')
+      return 'on Windows, the lab cannot change the files of a process; run the nodes in containers';
+    if (capability === 'hog' && process.platform !== 'linux')
+      return 'only Linux shows the processor time that proves it; run the nodes in containers';
+    return null;
   }
 
   async cpuTimes(): Promise<ClusterCpuTimes> {

@@ -62,7 +62,7 @@ interface ProcessNodeOptions {
 
 export class ProcessNode implements LatticeNode {
   readonly name: string;
-  readonly freezeMethods = ['sigstop'] as const;
+  readonly freezeMethods = process.platform === 'win32' ? [] : (['sigstop'] as const);
   /** It is armed with a failpoint, so an end by SIGKILL is no death. */
   expectsSigkill = false;
   readonly #options: ProcessNodeOptions;
@@ -244,7 +244,9 @@ export class ProcessNode implements LatticeNode {
     this.#serves = false;
     // A frozen process handles SIGTERM only after it is thawed.
     if (this.#state === 'frozen') await this.thaw();
-    child.kill(signal);
+    // On Windows, `kill` would end the node without a shutdown. ./redirect.ts raises the signal inside the node.
+    if (signal === 'SIGTERM' && process.platform === 'win32') child.send(signal, () => undefined);
+    else child.kill(signal);
     const gone = await poll(async () => (this.#child === child ? null : true), { everyMs: 5, budgetMs });
     return gone !== null;
   }

@@ -1,11 +1,12 @@
 /**
- * Loaded into a node process before its own code (`node --import`), only by the lab's process cluster. It does two
+ * Loaded into a node process before its own code (`node --import`), only by the lab's process cluster. It does three
  * things:
  *
  * - A connection that the node opens to another node's libp2p port goes to the lab's proxy of that link instead.
  *   Without this a node would bypass the proxy: libp2p's identify tells every peer the real listen address.
  *   The node's code is the product's, unchanged; it believes to have dialled the real address.
  * - When the lab dies, by whatever death, the node dies with it: no process outlives its run.
+ * - It raises SIGTERM when the lab sends that word, because Windows cannot deliver the signal.
  */
 import { readFileSync } from 'node:fs';
 import net from 'node:net';
@@ -44,5 +45,8 @@ prototype.connect = function (this: net.Socket, ...args: unknown[]): unknown {
 
 if (process.channel !== undefined) {
   process.on('disconnect', () => process.kill(process.pid, 'SIGKILL'));
+  process.on('message', (message) => {
+    if (message === 'SIGTERM') process.emit('SIGTERM', 'SIGTERM');
+  });
   process.channel.unref();
 }
