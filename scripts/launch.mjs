@@ -9,6 +9,7 @@ import { existsSync, readFileSync, realpathSync } from 'node:fs';
 import { constants } from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { findSwallowedOptions } from './swallowed-options.mjs';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const IS_WINDOWS = process.platform === 'win32';
@@ -36,12 +37,25 @@ function launch(args) {
     return;
   }
 
+  refuseSwallowedOptions();
   const node = chooseNode();
   putFirstOnPath(node);
 
   // Since 22.15, Node can replace its own process, except on Windows. No launcher is then left in between.
   if (!IS_WINDOWS && typeof process.execve === 'function') process.execve(node, [node, ...args], process.env);
   else runAsChild(node, args);
+}
+
+function refuseSwallowedOptions() {
+  const options = findSwallowedOptions(process.env);
+  if (options.length === 0) return;
+
+  const command = `npm run ${process.env.npm_lifecycle_event || 'SCRIPT'} "--" ARGUMENTS`;
+  exitWithMessage(
+    EXIT_UNSUITABLE,
+    `npm kept ${options.join(', ')} for itself, because no -- came first. ` +
+      `PowerShell drops a -- without quotes, so type: ${command}`,
+  );
 }
 
 /** Returns the path of the pinned Node, or else of this Node. Ends the process if neither is suitable. */

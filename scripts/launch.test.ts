@@ -1,14 +1,12 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { copyFileSync, globSync, mkdirSync, readFileSync, realpathSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
-import { fileURLToPath } from 'node:url';
 import manifest from '../package.json' with { type: 'json' };
 import { newDirectory } from '../test/support/directory.ts';
 import { needs, SIGNALS } from '../test/support/requirements.ts';
 
-const LAUNCHER = fileURLToPath(new URL('launch.mjs', import.meta.url));
 const PINNED_PACKAGE = `node-${process.platform === 'win32' ? 'win' : process.platform}-${process.arch}`;
 
 /** Makes this Node look like Node 20, which cannot replace its own process. */
@@ -39,7 +37,9 @@ function createProject(pinnedPackages = [PINNED_PACKAGE]): Project {
 
   mkdirSync(path.dirname(launcher));
   mkdirSync(path.dirname(pinnedNode), { recursive: true });
-  copyFileSync(LAUNCHER, launcher);
+  for (const name of ['launch.mjs', 'swallowed-options.mjs']) {
+    copyFileSync(path.join(import.meta.dirname, name), path.join(root, 'scripts', name));
+  }
   writeFileSync(path.join(root, 'package.json'), JSON.stringify({ optionalDependencies }));
   return { launcher, pinnedNode };
 }
@@ -125,6 +125,52 @@ describe.each([
       const result = runNode([...launch, '-e', `process.kill(process.pid, '${signal}')`]);
       expect(result.signal).toBe(signal);
     });
+  });
+});
+
+describe('options that npm has taken as its own settings', () => {
+  function launchWith(settings: NodeJS.ProcessEnv) {
+    const env = { ...process.env, npm_lifecycle_event: 'chaos', ...settings };
+    return spawnSync(process.execPath, [createProject([]).launcher, '-p', '42'], { env, encoding: 'utf8' });
+  }
+
+  it('stop the script, with the command to type instead', () => {
+    const { status, stdout, stderr } = launchWith({ npm_config_fail_fast: 'true', npm_config_seed: '7' });
+    expect({ status, stdout }).toEqual({ status: 3, stdout: '' });
+    expect(stderr).toMatch(/^npm kept --fail-fast, --seed for itself.*npm run chaos "--" ARGUMENTS\n$/);
+  });
+
+  it('are not confused with settings that are meant for npm', () => {
+    const { stdout } = launchWith({ npm_config_build_from_source: 'true', npm_config_target: '24.1.0' });
+    expect(stdout.trim()).toBe('42');
+  });
+
+  it('are recognised for every option that the documents pass to a script', () => {
+    const optionsOfNpm = [
+      'force',
+      'help',
+      'jobs',
+      'json',
+      'key',
+      'lang',
+      'only',
+      'save',
+      'verbose',
+      'version',
+    ];
+    const commands = globSync('{.,docs/**,bench,chaos,ledger,sim,test}/*.md')
+      .flatMap((page) => readFileSync(page, 'utf8').match(/npm run \S+ "?--"? [^`\n]*/g) ?? [])
+      .concat(readFileSync('docs/reference/lab-commands.md', 'utf8'));
+    const options = commands.join('\n').matchAll(/--(?:no-)?([a-z][a-z-]+)/g);
+    const names = new Set(Array.from(options, ([, name = '']) => name));
+    expect(names).toContain('full');
+
+    const recognised = [...names].filter((name) => !optionsOfNpm.includes(name));
+    const settings = recognised.map((name) => [`npm_config_${name.replaceAll('-', '_')}`, 'true']);
+    const { stderr } = launchWith(Object.fromEntries(settings));
+    const reported: readonly string[] = stderr.match(/(?<=--)[a-z-]+/g) ?? [];
+    // What remains is missing in swallowed-options.mjs.
+    expect(recognised.filter((name) => !reported.includes(name))).toEqual([]);
   });
 });
 

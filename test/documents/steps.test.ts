@@ -2,24 +2,28 @@ import { readFileSync } from 'node:fs';
 import { newDirectory } from '../support/directory.ts';
 import { Terminal } from '../support/terminal.ts';
 import { follow, stepsOf } from './steps.ts';
+import { needs, POSIX_SHELL } from '../support/requirements.ts';
 
 const block = (language: string, body: string): string => `\`\`\`${language}\n${body}\n\`\`\`\n`;
 
-it('saves files, keeps variables, and interrupts a server', async () => {
+needs(POSIX_SHELL).it('saves files, keeps variables, and interrupts a server', async () => {
   const page = [
     block('yaml', '# a/b.yml\nanswer:   (42) $x'),
     block('sh', 'file=a/b.yml'),
     block('sh', `sh -c 'trap "exit 130" INT; tail -f a/b.yml' # until Ctrl-C`),
     block('text', 'answer: (…) $x'),
-    block('sh', 'test -f $file'),
+    block('yaml append', '# a/b.yml\nmore: 1'),
+    block('sh', 'grep answer $file && grep more $file'),
+    block('sh exit 3', `sh -c 'exit 3'`),
   ];
   await expect(followPage(page.join(''))).resolves.toBeUndefined();
 });
 
-it.each([
+needs(POSIX_SHELL).it.each([
   ['a failing command before a good one', block('sh', 'false\ntrue'), /exit code 1/],
   ['a failure in a pipe', block('sh', 'false | cat'), /exit code 1/],
   ['an early exit', block('sh', 'exit 0\nfalse'), /exit code 0/],
+  ['a success where it announces a failure', block('sh exit 1', 'true'), /exit code 1/],
   ['other output', block('sh', 'echo FAIL') + block('text', 'PASS'), /did not print\nPASS/],
   ['a server that ends', block('sh', 'echo $((6 * 7)) # Ctrl-C') + block('text', 'ready'), /\n42/],
   ['a server without output', block('sh', 'false # Ctrl-C'), /does not say/],
