@@ -14,13 +14,15 @@ const named = process.argv
   .filter((_, i) => !['-t', '--testNamePattern'].includes(process.argv[i - 1] ?? ''))
   .map((arg) => arg.replace(/^test\//, '').replace(/\/.*/, ''))
   .filter((name) => folders.has(name));
+const patternsWithoutDocker = process.argv.filter((arg) => /platforms\/(node-versions|powershell|wine)/.test(arg));
+const needsDocker = named.length === 0 || named.length > patternsWithoutDocker.length;
 
 export default {
   ...config,
   rootDir: path.dirname(import.meta.dirname),
   roots: [...(named.length > 0 ? named : folders)].map((folder) => `<rootDir>/test/${folder}`),
-  globalSetup: '<rootDir>/test/support/set-up-docker.ts',
-  testMatch: ['<rootDir>/test/**/*.system.ts'],
+  globalSetup: `<rootDir>/test/${needsDocker ? 'support/set-up-docker' : 'platforms/set-up'}.ts`,
+  testMatch: ['**/*.system.ts'],
   // Concurrent labs mostly wait for systems that never recover.
   maxConcurrency: 3,
   testTimeout: 600_000,

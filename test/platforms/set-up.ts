@@ -1,0 +1,6 @@
+/** Runs once before those tests of this folder that need no Docker engine (jest's globalSetup). */
+import { makeDirectoryOfRun } from '../support/directory.ts';
+
+export default function setUp(): void {
+  makeDirectoryOfRun();
+}
