@@ -20,7 +20,8 @@ const EXIT_USAGE = 2;
 /** The lab's exit code for a problem of the environment. Code 1 would read as a failed check. */
 const EXIT_UNSUITABLE = 3;
 
-const RELAYED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
+const WITNESS_EXIT_ON_QUIT = 131;
+const FORWARDED_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT', 'SIGUSR1', 'SIGUSR2'];
 const WINDOWS_CONSOLE_SIGNALS = ['SIGINT', 'SIGBREAK', 'SIGHUP'];
 
 const USAGE = `Usage: node scripts/launch.mjs [NODE OPTIONS] FILE [ARGUMENTS]
@@ -102,22 +103,18 @@ function putFirstOnPath(node) {
 /** Runs Node as a child with our standard streams, and ends this process in the way that the child ends. */
 function runAsChild(node, args) {
   // On Windows, the console sends its signals to the child too, and the system ends the child with its parent.
-  let relay;
-  const signals = IS_WINDOWS ? WINDOWS_CONSOLE_SIGNALS : RELAYED_SIGNALS;
+  const signals = IS_WINDOWS ? WINDOWS_CONSOLE_SIGNALS : FORWARDED_SIGNALS;
   const onSignal = (signal) => {
-    if (relay === undefined) return;
-    const usedRelay = relay;
-    relay = startSignalRelay(child.pid);
-    usedRelay.stdin.end(`${signal.replace('SIG', '')}\n`);
+    if (!IS_WINDOWS) forwarder.receive(signal);
   };
   for (const signal of signals) process.on(signal, onSignal);
 
   const child = spawn(node, args, { stdio: 'inherit' });
+  const forwarder = IS_WINDOWS ? undefined : startSignalForwarder(child);
   child.on('error', (error) => exitWithMessage(EXIT_UNSUITABLE, `Cannot start ${node}: ${error.message}`));
-  if (!IS_WINDOWS) relay = startSignalRelay(child.pid);
 
   child.on('exit', (code, signal) => {
-    if (relay !== undefined) relay.kill('SIGKILL');
+    if (!IS_WINDOWS) forwarder.stop();
     if (signal === null) process.exit(code);
 
     for (const name of signals) process.off(name, onSignal);
@@ -128,21 +125,50 @@ function runAsChild(node, args) {
 }
 
 /**
- * Starts a shell that reads the name of one signal, and sends that signal to the process `pid`.
+ * Forwards only the signals that the child has not received itself.
  *
- * The launcher cannot forward signals itself. Ctrl-C goes to the whole process group, so the child would receive it
- * twice, and a second signal makes our programs skip their clean-up. Node does not tell such a signal from one that
- * was sent to the launcher alone. But a signal to the group also ends this shell, which then forwards nothing.
+ * Ctrl-C goes to the whole process group. If it were forwarded, the child would receive it twice, and a second signal
+ * makes our programs skip their clean-up. Node does not tell such a signal from one that was sent to the launcher
+ * alone. So a waiting shell in the same group serves as a witness. After a signal, the launcher asks it to exit. If
+ * that signal has ended the witness instead, it went to the whole group.
  *
- * If the launcher is killed, the shell's input ends, and the shell kills the child.
+ * If the launcher is killed, the input of the witness ends, and the witness kills the child.
  */
-function startSignalRelay(pid) {
-  // Bash ignores SIGQUIT unless there is a trap.
-  const script = `trap exit QUIT; read -r signal || signal=KILL; kill -s "$signal" ${pid}`;
-  const relay = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'ignore', 'ignore'] });
-  // Writing fails if a signal to the group has ended the shell.
-  relay.stdin.on('error', () => {});
-  return relay;
+function startSignalForwarder(child) {
+  const received = new Set();
+  const sentToGroup = new Set();
+  let witness = startWitness();
+
+  function startWitness() {
+    // Bash ignores SIGQUIT unless there is a trap.
+    const script = `trap 'exit ${WITNESS_EXIT_ON_QUIT}' QUIT; read -r request || kill -s KILL ${child.pid}`;
+    const shell = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'ignore', 'ignore'] });
+    // The request to exit fails if the shell has already ended.
+    shell.stdin.on('error', () => {});
+    return shell.on('exit', onWitnessExit);
+  }
+
+  function onWitnessExit(code, signal) {
+    if (signal !== null) sentToGroup.add(signal);
+    if (code === WITNESS_EXIT_ON_QUIT) sentToGroup.add('SIGQUIT');
+    witness = startWitness();
+
+    for (const name of received) {
+      const hasChildReceivedIt = sentToGroup.delete(name);
+      if (!hasChildReceivedIt) child.kill(name);
+    }
+    received.clear();
+  }
+
+  return {
+    receive(signal) {
+      received.add(signal);
+      witness.stdin.write('exit\n');
+    },
+    stop() {
+      witness.kill('SIGKILL');
+    },
+  };
 }
 
 function exitWithMessage(code, message) {
