@@ -77,9 +77,11 @@ step documents full 'docker namespaces http-tools' 'the commands of the README, 
   'run_as_root npm run test:system -- documents'
 step browser-compose full 'docker browser' 'the control room works under compose' \
   'DEMO=compose npm run test:browser'
-step node-versions full docker 'the npm scripts work with Node 20, 22 and 24, each with its own npm' \
+step node-versions full '' 'the npm scripts work with Node 20, 22 and 24, each with its own npm' \
   'npm run test:system -- platforms/node-versions'
-step wine full 'docker debootstrap' 'under Wine, the launcher works and jest finds the tests' \
+step powershell full '' "PowerShell passes the README's commands on unchanged" \
+  'require_micromamba; npm run test:system -- platforms/powershell'
+step wine full debootstrap 'under Wine, the launcher works and jest finds the tests' \
   'run_as_root npm run test:system -- platforms/wine'
 step engines full 'docker namespaces' 'the lab works on a remote engine, rootless Docker, Podman, and in a container' \
   'run_as_root npm run test:system -- platforms/engines'

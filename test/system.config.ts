@@ -14,7 +14,9 @@ const named = process.argv
   .filter((_, i) => !['-t', '--testNamePattern'].includes(process.argv[i - 1] ?? ''))
   .map((arg) => arg.replace(/^test\//, '').replace(/\/.*/, ''))
   .filter((name) => folders.has(name));
-const patternsWithoutDocker = process.argv.filter((arg) => /platforms\/(node-versions|powershell|wine)/.test(arg));
+const patternsWithoutDocker = process.argv.filter((arg) =>
+  /platforms\/(node-versions|powershell|wine)/.test(arg),
+);
 const needsDocker = named.length === 0 || named.length > patternsWithoutDocker.length;
 
 export default {

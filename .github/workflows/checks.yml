@@ -52,6 +52,7 @@ jobs:
           - documents
           - browser-compose
           - node-versions
+          - powershell
           - wine
           - engines
     steps:

@@ -1,12 +1,12 @@
 /** actionlint reads GitHub's workflows, and ShellCheck the scripts of CI. Both come from conda-forge. */
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
-import { condaFile, hasMicromamba } from '../support/conda.ts';
-import { needs } from '../support/requirements.ts';
+import { condaFile } from '../support/conda.ts';
+import { checkProgram, needs } from '../support/requirements.ts';
 
 const SILENT_SUCCESS = { status: 0, stdout: '', stderr: '' };
 
-needs({ description: 'micromamba', isMet: hasMicromamba() }).describe('the definition of CI', () => {
+needs(checkProgram('micromamba')).describe('the definition of CI', () => {
   it('has well-formed workflows', () => {
     const args = ['-shellcheck', installShellCheck()];
     const lint = spawnSync(condaFile('actionlint=1.7.12', 'bin/actionlint'), args, { encoding: 'utf8' });

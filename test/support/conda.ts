@@ -1,14 +1,10 @@
 /** Programs that Debian lacks come from conda-forge, where micromamba is installed. They stay in the user's cache. */
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 
 const INSTALL_BUDGET_MS = 300_000;
-
-export function hasMicromamba(): boolean {
-  return spawnSync('micromamba', ['--version']).status === 0;
-}
 
 /**
  * @param spec a package with its version: `etcd=3.4.16`
