@@ -39,7 +39,7 @@ install_needs() {
   local programs_job=$!
 
   local job status=0
-  install_packages || status=1
+  install_packages npx --yes "npm@$NPM_VERSION" || status=1
   for job in $base_image_job $programs_job; do wait "$job" || status=1; done
   return "$status"
 }
@@ -52,16 +52,16 @@ run_in_background() {
   ) &
 }
 
-# Runs `npm ci` in the working directory, unless node_modules is as this function left it.
+# install_packages NPM_COMMAND...: runs `ci` of that npm, unless node_modules is as this function left it.
 install_packages() {
   local stamp=node_modules/.ci-stamp
-  if [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(describe_packages)" ]; then return 0; fi
-  echo "npm ci, with npm $NPM_VERSION"
-  npx --yes "npm@$NPM_VERSION" ci && describe_packages >"$stamp"
+  if [ -f "$stamp" ] && [ "$(cat "$stamp")" = "$(describe_packages "$@")" ]; then return 0; fi
+  echo "$* ci"
+  "$@" ci && describe_packages "$@" >"$stamp"
 }
 
 describe_packages() {
-  echo "$NPM_VERSION"
+  echo "$*"
   cksum package.json package-lock.json node_modules/.package-lock.json
 }
 

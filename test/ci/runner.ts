@@ -17,7 +17,8 @@ const OUTPUT_SHOWN = 2_000;
 const SOCKET = '/var/run/docker.sock';
 /** Replaces the image's Node and npm by the oldest that we support. That npm creates no node_modules/.bin/node. */
 const USE_OLDEST_NODE = `npm install --prefix /opt/oldest node-linux-${process.arch}@20.20.2 npm@10.8.2
-  ln -sf /opt/oldest/node_modules/{node-linux-*/bin/node,.bin/npm,.bin/npx} /usr/local/bin
+  mv /opt/oldest/node_modules/node-linux-*/bin/node /usr/local/bin
+  ln -sf /opt/oldest/node_modules/.bin/{npm,npx} /usr/local/bin
   test "$(node --version) $(npm --version)" = 'v20.20.2 10.8.2'`;
 
 type Env = Readonly<Record<string, string>>;

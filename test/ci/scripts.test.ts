@@ -16,7 +16,7 @@ call="\${0##*/} $*"
 echo "$call\${EVIDENCE_KEY:+ and the key}" >>"$CALLS"
 case $call in *"\${FAILING:-nothing}"*) exit "\${CODE:-1}" ;; esac
 case $call in
-  npx*) mkdir -p node_modules && touch node_modules/.package-lock.json ;;
+  *' ci') mkdir -p node_modules && touch node_modules/.package-lock.json ;;
   *' pack '*) [ ! -f "$8" ] || cp "$8" used-key; echo SIGNER ;;
 esac`;
 
@@ -110,7 +110,7 @@ needs(POSIX_SHELL).describe('.ci/check-target', () => {
     const { status, calls } = checkout.run([], env, 'check-target');
     expect(status).toBe(2);
     expect(calls).toEqual([
-      INSTALL,
+      'npm ci',
       expect.stringMatching(
         /^node \S+\/launch\.mjs \S+\/main\.ts --target my target\.yml .* --allow-skip a b$/,
       ),
@@ -118,7 +118,7 @@ needs(POSIX_SHELL).describe('.ci/check-target', () => {
   });
 
   it.each([
-    ['a failed installation', { ...TARGET, FAILING: INSTALL }],
+    ['a failed installation', { ...TARGET, FAILING: 'npm ci' }],
     ['a missing target', {}],
   ])("reports %s as an error of the lab, and not as the project's failure", (_, env) => {
     expect(createCheckout().run([], env, 'check-target').status).toBe(3);
