@@ -12,7 +12,7 @@ export type { Run } from './core/run/results.ts';
 export { newRunId } from './core/run/run-directory.ts';
 export type { RunOptions } from './core/run/run.ts';
 export { failedIn } from './core/run/shrink.ts';
-export type { GateEntry, Target } from './core/target.ts';
+export type { GateEntry, ScenarioSummarizer, ScenarioSummary, Target } from './core/target.ts';
 export { performPack } from './pack/commands.ts';
 export { KEY_FILE } from './pack/key.ts';
 export type { Translations } from './report/translation.ts';

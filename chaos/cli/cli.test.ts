@@ -29,6 +29,10 @@ describe('the command line', () => {
       expect(parse(...words, '--strict-timing')).toMatchObject({ strictTiming: true });
   });
 
+  it('takes --verbose for the gate', () => {
+    expect(parse('--verbose')).toMatchObject({ command: 'gate', verbose: true });
+  });
+
   it('takes arguments', () => {
     expect(parse('replay', 'latest')).toMatchObject({ run: 'latest' });
   });

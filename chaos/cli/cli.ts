@@ -41,6 +41,7 @@ const OPTIONS = {
     'run the whole gate, not only its quick scenarios; --target and --shard imply it',
   ).hideHelp(IS_PACKAGED),
   quick: new Option('--quick', 'removed; the gate responds with what to type instead').hideHelp(),
+  verbose: new Option('--verbose', 'also print every step, as in steps.log, and the tables of the report'),
   shard: new Option(
     '--shard <index/count>',
     'only this part of the gate or the sweep, such as 2/3, for one of several CI jobs',
@@ -111,7 +112,12 @@ type Given = Readonly<
     startLimit?: number;
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
     Partial<Record<'target' | 'out' | 'trust' | 'module' | 'command' | 'resume', string>> &
-    Partial<Record<'json' | 'strictTiming' | 'full' | 'quick' | 'failFast' | 'wholeGate' | 'force', true>>
+    Partial<
+      Record<
+        'json' | 'strictTiming' | 'full' | 'quick' | 'verbose' | 'failFast' | 'wholeGate' | 'force',
+        true
+      >
+    >
 >;
 
 interface Definition {
@@ -127,14 +133,15 @@ const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'stri
 const COMMANDS: Readonly<Record<string, Definition>> = {
   gate: {
     says: `run the resilience gate${inCheckout(': its quick scenarios, or all with --full (default command)')}`,
-    options: [...OF_A_RUN, 'full', 'quick', 'shard', 'failFast', 'allowSkip'],
-    read: ({ failFast, allowSkip, shard, ...given }, _, seed) => ({
+    options: [...OF_A_RUN, 'full', 'quick', 'verbose', 'shard', 'failFast', 'allowSkip'],
+    read: ({ failFast, allowSkip, shard, verbose, ...given }, _, seed) => ({
       command: 'gate',
       ...runOf(given, seed),
       scope: chooseScope({ ...given, shard }),
       failFast,
       allowSkip,
       shard,
+      verbose,
     }),
   },
   'run [scenario]': {

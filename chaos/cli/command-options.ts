@@ -50,6 +50,7 @@ export interface RunCommand extends Choices {
 export interface GateCommand extends Choices, GateChoices {
   readonly command: 'gate';
   readonly scope: GateScope;
+  readonly verbose?: boolean | undefined;
 }
 
 export interface ExploreCommand extends ExploreOptions {

@@ -26,7 +26,8 @@ import { recordedIn } from '../core/run/replay.ts';
 import type { GateEntry, Target } from '../core/target.ts';
 import { findRun, newRunId, readResults } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
-import { runAndReport, runGateAndReport } from '../report/write.ts';
+import type { ProgressOptions } from '../report/progress.ts';
+import { isFinal, runAndReport, runGateAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { failedIn, shrinkRun } from '../core/run/shrink.ts';
 import { addToJson } from '../core/util/json-output.ts';
@@ -107,24 +108,33 @@ async function targetOf(
 async function performGate(command: GateCommand, target: Target, signal: AbortSignal): Promise<number> {
   if (target.gate.length === 0)
     throw new UsageError(`${command.target} has no gate; use run with an experiment`);
-  const options = gateOptionsOf(command, target, signal);
-  if (runsOf(options).length === 0) throw new UsageError('this shard has no scenario; use fewer shards');
+  const options = { ...gateOptionsOf(command, target, signal), verbose: command.verbose };
+  const scenarioCount = runsOf(options).flatMap(({ parts }) => parts).length;
+  if (scenarioCount === 0) throw new UsageError('this shard has no scenario; use fewer shards');
+
+  print(describePlan(command, scenarioCount));
   const { results, directory } = (await failedInSimulation(options)) ?? (await runGateAndReport(options));
   addToJson({ ...results, directory });
   return EXIT_CODES[results.verdict];
 }
 
 /** The simulator is exact and needs seconds, so it goes first. @returns its gate if that has failed or was stopped */
-async function failedInSimulation(options: GateOptions): Promise<Gate | null> {
+async function failedInSimulation(options: ProgressOptions): Promise<Gate | null> {
   if (options.backend === 'simulated' || options.target.backends?.includes('simulated') !== true) return null;
   if (options.backend === 'containers') await connectEngine();
-  print('the gate on simulated nodes');
-  const simulated = { ...options, backend: 'simulated', roundsOf: () => 1 } as const;
-  const isFinal = ({ results }: Gate): boolean => !['pass', 'inconclusive'].includes(results.verdict);
-  const gate = await runGateAndReport(simulated, runAndReport, isFinal);
-  if (isFinal(gate)) return gate;
-  print(`the gate on ${options.backend}`);
-  return null;
+  // The real nodes run what the simulator must skip.
+  const allowSkip = options.target.gate.map(({ scenario }) => scenario.name);
+  const simulated = { backend: 'simulated', roundsOf: () => 1, allowSkip, isPreliminary: true } as const;
+  const gate = await runGateAndReport({ ...options, ...simulated });
+  return isFinal(gate) ? gate : null;
+}
+
+function describePlan({ backend, scope }: GateCommand, scenarioCount: number): string {
+  const gate = scope === 'quick' ? 'the quick gate' : 'the gate';
+  const scenarios = scenarioCount === 1 ? '1 scenario' : `${scenarioCount} scenarios`;
+  const nodes = backend === 'simulated' ? 'simulated nodes' : backend;
+  const warning = backend === 'containers' ? ' A first run may also build images, which takes minutes.' : '';
+  return `Running ${gate}: ${scenarios} on ${nodes}.${warning}`;
 }
 
 async function performRun(command: RunCommand, target: Target, signal: AbortSignal): Promise<number> {

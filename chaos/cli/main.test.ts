@@ -36,6 +36,21 @@ describe('npm run chaos', () => {
     );
   });
 
+  it('prints one line for each scenario and few others, and names the scenarios that it left out', () => {
+    expect(gate.output).toMatch(
+      /^✓ p2p-cut +sync_mode P2P → HTTP in \d\.\d s, back in \d\.\d s; Merkle roots equal after \d\.\d s$/m,
+    );
+    expect(gate.output).toMatch(/^- p2p-start +skipped: .*\n✓ p2p-cut .*\n✓ halves .*\n✓ node-kill /m);
+    expect(gate.output).toMatch(/^left out \(19\): swarm, one-lung, .*\n.*npm run chaos:full$/m);
+    expect(gate.output.split('\n').length).toBeLessThanOrEqual(30);
+  });
+
+  it('keeps the steps in the results directory, and out of the output', () => {
+    const step = 'default: #1 partition healed';
+    expect(readFileSync(path.join(quickGateDirectory, 'steps.log'), 'utf8')).toContain(step);
+    expect(gate.output).not.toContain(step);
+  });
+
   it(
     'packs a run, and verifies the pack with the key that signed it and with no other',
     async () => {

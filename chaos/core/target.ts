@@ -1,5 +1,6 @@
 /** A target is a system that the lab can break. A target file describes one, and a plug-in implements one. */
 import type { Cluster, ClusterOptions, LabBackend } from './cluster.ts';
+import type { Op } from './history/op.ts';
 import type { Secrets } from './util/secrets.ts';
 import type { Environment, TargetTexts } from './run/results.ts';
 import type { Schedule } from './nemesis/schedule.ts';
@@ -24,6 +25,8 @@ export interface Target extends TargetSchema, TargetTexts {
   readonly peerPorts?: readonly string[];
   /** How many rounds give enough samples for --strict-timing. Absent: the target has no time budgets. */
   strictRounds?(scenario: Scenario, backend: LabBackend): number;
+  /** Gives the gate's line for each scenario of one run. Default: the line has only a verdict and a duration. */
+  createSummarizer?(nodes: readonly string[]): ScenarioSummarizer;
   /** The code that names it in a test that `explore` writes, such as `Lab.target('t.yml')`. null: no test. */
   builderOf?(nodes: number | null, backend: LabBackend): string | null;
   /** the claims that its file states, without the defaults of its workloads */
@@ -36,6 +39,20 @@ export interface Target extends TargetSchema, TargetTexts {
   open(options: OpenOptions): Promise<Opened>;
   /** Where it runs. Never throws: `engine` is null if none answers. @param images those that the nodes run */
   environment(backend: LabBackend, images?: readonly string[]): Promise<Environment>;
+}
+
+/** Reads the history of a run while it grows, and describes a scenario as soon as the scenario has ended. */
+export interface ScenarioSummarizer {
+  add(op: Op): void;
+  /** The times are on the history's clock. `to` is Infinity for a scenario that lasts until the end of its run. */
+  summarize(from: number, to: number): ScenarioSummary;
+}
+
+export interface ScenarioSummary {
+  /** What the system did in the scenario, with measured times, in one line. */
+  readonly text: string;
+  /** Whether the text describes a sound system. This chooses the sign of the line, and never changes a verdict. */
+  readonly isAsExpected: boolean;
 }
 
 export interface GateEntry {

@@ -72,6 +72,7 @@ function gateOf(isDecided: boolean): Gate {
   const results = {
     ...sample,
     scenario: 's',
+    ...(isDecided && { chapters: [{ name: 's', says: '', from: 0, to: 1 }] }),
     checks: isDecided ? [{ ...check, promises: properties }] : [],
     measurements: [
       { what: RECOVERY, from: 0, ms: null, budgetMs: null, round: 0 },
@@ -87,6 +88,7 @@ function gateOf(isDecided: boolean): Gate {
   return {
     results: { ...sample, gateId: 'g', scope: 'quick', nodes: 3, runs: [], allowedSkips: [], notRun: ['s'] },
     attempts,
+    plannedCount: attempts.length,
     target: { ...LATTICE, properties: [...properties, 'x'] },
     checkers: [],
     directory: '',

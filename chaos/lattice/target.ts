@@ -7,6 +7,7 @@ import { checkersOf, describeEnvironment, specsOf } from '../plugin.ts';
 import type { Target } from '../plugin.ts';
 import { budgets, STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
 import { LATTICE_SCHEMA, workloadsOf } from './schema.ts';
+import { LatticeSummarizer } from './scenario-summary.ts';
 import { Settings } from './settings.ts';
 import { latticePreparationFor } from './faults/index.ts';
 import { TRANSLATIONS } from './portuguese.ts';
@@ -33,6 +34,7 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     // A round gives at least one sample of each time. The simulator is always exact.
     strictRounds: (scenario, backend) =>
       backend !== 'simulated' && checkersOf(LATTICE_SCHEMA, scenario).includes(budgets) ? STRICT_SAMPLES : 1,
+    createSummarizer: (nodes) => new LatticeSummarizer(nodes),
     builderOf: (nodes, backend) => {
       const scale = nodes === null ? '' : `.scale('node', ${nodes})`;
       const on = backend === 'processes' ? ".on('processes')" : '';

@@ -1,6 +1,6 @@
 /**
  * What a gate has shown, as a few tables: promise × scenario, what is not covered, exceptions, and times. They follow
- * from the checkers' verdicts. The terminal, the page and the summary of a CI job all show these same tables.
+ * from the checkers' verdicts. The page, the summary of a CI job and --verbose all show these same tables.
  */
 import { quantile } from '../core/util/quantile.ts';
 import { isRecovery, seriesOf } from '../core/history/measures.ts';
@@ -49,16 +49,20 @@ const VERDICTS = {
   interrupted: 'interrupted',
 } as const;
 
+/** The verdict of a chapter whose run has failed, when no reported violation lies in the chapter. */
+const NOT_IMPLICATED: Cell = { text: 'not implicated' };
+
+const WORST_CHECK_FIRST = ['fail', 'unknown', 'pass'] as const;
 const REASONS_SHOWN = 3;
 
 /** @returns only tables that have rows */
 export function tablesOf(gate: Gate): readonly Table[] {
   const counted = gate.attempts.filter(({ isRepeated }) => !isRepeated);
   const tables = [
+    reasonsOf(gate),
     matrixOf(gate),
     gapsOf(gate, counted),
     exceptionsOf(counted),
-    reasonsOf(gate),
     timesOf(gate, counted),
   ];
   return tables.filter(({ rows }) => rows.length > 0);
@@ -85,12 +89,31 @@ export function verdictLineOf(gate: Gate): string {
   return `${gate.results.verdict.toUpperCase()}${remarks === '' ? '' : ` (${remarks})`}`;
 }
 
-export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts }: Gate): string {
-  const counted = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay).flatMap(verdictsIn);
-  const passed = counted.filter((verdict) => verdict === 'pass').length;
-  const seconds = Math.round(tookMs / 1000);
+/** Counts the scenarios that passed. If some share the verdict of a run that did not pass, it counts checks instead. */
+export function totalOf({ results: { nodes, backend, seed, tookMs }, attempts, plannedCount }: Gate): string {
+  const counted = attempts.filter(({ isRepeated, isReplay }) => !isRepeated && !isReplay);
+  const verdicts = counted.flatMap(verdictsIn);
   const cluster = `${nodes} ${backend === 'simulated' ? 'simulated nodes' : backend}`;
-  return `${passed} of ${counted.length} scenarios passed on ${cluster}, seed ${seed}, in ${seconds} s`;
+  const setting = `${cluster}, seed ${seed}, in ${Math.round(tookMs / 1000)}`;
+
+  const hasSharedVerdict = counted.some(({ verdict, results }) => verdict !== 'pass' && results.chapters);
+  if (hasSharedVerdict) {
+    const startedCount = verdicts.filter((verdict) => verdict !== 'unsupported').length;
+    return `${startedCount} of ${plannedCount} scenarios ran on ${setting} s; checks: ${describeChecks(counted)}`;
+  }
+  const passedCount = verdicts.filter((verdict) => verdict === 'pass').length;
+  return `${passedCount} of ${plannedCount} scenarios passed on ${setting} s`;
+}
+
+/** For example `24 held, 1 failed, 0 undecided`. A checker that judged several runs counts once, with its worst. */
+export function describeChecks(attempts: readonly Attempt[]): string {
+  const checks = attempts.flatMap(({ results }) => results.checks);
+  const counts = { pass: 0, fail: 0, unknown: 0 };
+  for (const results of Map.groupBy(checks, ({ checker }) => checker).values()) {
+    const worst = WORST_CHECK_FIRST.find((verdict) => results.some((result) => result.verdict === verdict));
+    counts[worst ?? 'unknown'] += 1;
+  }
+  return `${counts.pass} held, ${counts.fail} failed, ${counts.unknown} undecided`;
 }
 
 function matrixOf(gate: Gate): Table {
@@ -107,7 +130,7 @@ function matrixOf(gate: Gate): Table {
     shown.map((id) => SIGNS[signOf(those, id, gate)]);
   const row = (name: Cell, verdict: Verdict | null, signs: readonly Cell[], ms: number): readonly Cell[] => [
     name,
-    verdict === null ? { text: '' } : { text: VERDICTS[verdict], tone: toneOf(verdict) },
+    verdict === null ? NOT_IMPLICATED : { text: VERDICTS[verdict], tone: toneOf(verdict) },
     ...shown.map((_, i) => signs[i] ?? { text: '' }),
     { text: `${Math.round(ms / 1000)} s` },
   ];
@@ -130,13 +153,14 @@ function matrixOf(gate: Gate): Table {
   };
 }
 
-/** Of each scenario in the run. null: the run has not passed, but nothing points to this chapter. */
+/** Of each scenario in the run. null: the run has failed, but nothing points to this chapter. */
 function verdictsIn({ results, verdict }: Attempt): readonly (Verdict | null)[] {
   if (results.chapters === undefined) return [verdict];
   const failed = failedChapters(results);
   return scenariosIn(results).map(({ name, isSkipped }) => {
     if (isSkipped) return 'unsupported';
-    return failed.includes(name) ? 'fail' : verdict === 'pass' ? verdict : null;
+    if (verdict !== 'fail') return verdict;
+    return failed.includes(name) ? 'fail' : null;
   });
 }
 

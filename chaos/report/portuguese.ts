@@ -39,6 +39,12 @@ export const PORTUGUESE: Readonly<Record<string, string>> = {
   'simulated nodes': 'nós simulados',
   '{passed} of {all} scenarios passed on {nodes} {backend}, seed {seed}, in {seconds} s':
     '{passed} de {all} cenários aprovados em {nodes} {backend}, semente {seed}, em {seconds} s',
+  '{started} of {all} scenarios ran on {nodes} {backend}, seed {seed}, in {seconds} s; checks: {counts}':
+    '{started} de {all} cenários executados em {nodes} {backend}, semente {seed}, em {seconds} s; ' +
+    'verificações: {counts}',
+  '{held} held, {failed} failed, {open} undecided':
+    '{held} confirmadas, {failed} violadas, {open} indefinidas',
+  'not implicated': 'não implicado',
   'quick gate only': 'somente a bateria rápida',
   'partial: skipped {names}': 'parcial: sem executar {names}',
   'in CI, a skip needs --allow-skip NAME: {names}': 'em CI, pular exige --allow-skip NOME: {names}',

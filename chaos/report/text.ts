@@ -2,9 +2,6 @@
 import { diagnosisLines } from '../core/run/diagnosis.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
-import { tablesOf, totalOf, verdictLineOf } from './gate.ts';
-import type { Cell } from './gate.ts';
-import type { Gate } from '../core/run/results.ts';
 import type { Results, Run } from '../core/run/results.ts';
 
 /** Prints the result of a run. @returns its exit code */
@@ -108,21 +105,4 @@ export function prefixed(prefix: string, text: string): string {
     .split('\n')
     .map((line) => prefix + oneLine(line))
     .join('\n');
-}
-
-/** The tables of a gate, and its verdict. */
-export function renderGate(gate: Gate): string {
-  const texts = (cells: readonly Cell[]): readonly string[] => cells.map(({ text }) => text);
-  const lines = [
-    '',
-    ...tablesOf(gate).flatMap(({ title, note, head, rows }) => [
-      `${title}${note === undefined ? '' : ` (${note})`}`,
-      ...head.flatMap(({ text, means }) => (means === undefined ? [] : `  ${text}: ${means}`)),
-      ...table(texts(head), rows.map(texts)),
-    ]),
-    totalOf(gate),
-    `reports in ${gate.directory}`,
-    `verdict: ${verdictLineOf(gate)}`,
-  ];
-  return `${lines.join('\n')}\n`;
 }

@@ -171,7 +171,8 @@ async function gateOf(
 ) {
   const resultsIn = newDirectory();
   const GITHUB_STEP_SUMMARY = path.join(resultsIn, 'summary.txt');
-  jest.replaceProperty(process, 'env', { ...process.env, CI, GITHUB_STEP_SUMMARY });
+  // A dumb terminal gets neither a bar nor colours, so the text is the same wherever jest runs.
+  jest.replaceProperty(process, 'env', { ...process.env, CI, GITHUB_STEP_SUMMARY, TERM: 'dumb' });
   const write = jest.spyOn(process.stdout, 'write').mockReturnValue(true);
   const left = new Map(Object.entries(scenarios).map(([scenario, attempts]) => [scenario, [...attempts]]));
   const target = {
@@ -192,7 +193,7 @@ async function gateOf(
   } as unknown as Target;
   const { signal } = new AbortController();
   const { results, directory } = await runGateAndReport(
-    { target, backend: 'processes', nodes: null, seed: 7, resultsIn, signal, ...options },
+    { target, backend: 'processes', nodes: null, seed: 7, resultsIn, signal, verbose: true, ...options },
     async ({ scenario: { name: scenario } }) => {
       const attempt = left.get(scenario)?.shift();
       if (attempt === undefined) throw new Error('connect ENOENT /var/run/docker.sock');

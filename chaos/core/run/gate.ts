@@ -4,6 +4,7 @@
  * again on a new cluster: that shows whether it needs the chapters before it.
  */
 import path from 'node:path';
+import type { Op } from '../history/op.ts';
 import { inChapters } from '../scenario/chapters.ts';
 import type { Scenario } from '../scenario/scenario.ts';
 import { gateOn } from '../target.ts';
@@ -11,7 +12,7 @@ import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
 import { checkersOf } from './judgement.ts';
 import { failedChapters, GATE_VERSION, scenariosIn, toldByGate } from './results.ts';
-import type { Attempt, Gate, GateResults, GateScope, Results, Run } from './results.ts';
+import type { Attempt, Gate, GateResults, GateScope, Run } from './results.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import { hasLostEngine } from './run.ts';
 import type { RunOptions } from './run.ts';
@@ -40,43 +41,65 @@ export interface SeedChoice {
   readonly isSeedGiven?: boolean;
 }
 
+/** One run of a gate. Its parts are its chapters, or else the one entry that has a cluster of its own. */
+export interface PlannedRun extends GateEntry {
+  readonly parts: readonly GateEntry[];
+}
+
+export interface RunStart {
+  readonly run: PlannedRun;
+  readonly laterRuns: readonly PlannedRun[];
+  /** A repeat follows an inconclusive run. A replay runs a failed chapter alone. */
+  readonly reason: 'planned' | 'repeat' | 'replay';
+}
+
+/** Is notified of what a gate does, in order to show its progress. */
+export interface GateObserver {
+  gateStarted(directory: string, runs: readonly PlannedRun[]): void;
+  runStarted(start: RunStart): void;
+  step(line: string): void;
+  operationAdded(op: Op): void;
+  runEnded(attempt: Attempt): void;
+}
+
 interface GateModules {
   readonly run: (options: RunOptions) => Promise<Run>;
-  readonly progress: {
-    step(line: string): void;
-    ended(run: Pick<Results, 'scenario' | 'verdict' | 'tookMs' | 'reasons'>): void;
-  };
+  readonly observer?: GateObserver;
 }
 
 /** Writes results.json, also if the container engine goes away. @throws what its first run throws */
-export async function runGate(options: GateOptions, { run, progress }: GateModules): Promise<Gate> {
+export async function runGate(options: GateOptions, { run, observer }: GateModules): Promise<Gate> {
   const { target, backend, scope = 'full', allowSkip = [], signal } = options;
   const [startedAt, clock] = [new Date().toISOString(), performance.now()];
   const gateId = `${target.name ?? 'gate'}-${newRunId()}`;
   const directory = makeRunDirectory(options.resultsIn, gateId);
   const attempts: Attempt[] = [];
   const allowedSkips: string[] = [];
-  const attempt = async (entry: GateEntry): Promise<Attempt> => {
-    const { scenario, breaks = [] } = entry;
-    const step = (line: string): void => progress.step(`${scenario.name}: ${line}`);
-    const ended = await run({ ...runOf(entry, options), resultsIn: directory, progress: step });
-    const counted = comparedWith(breaks, ended.results);
-    progress.ended({ ...ended.results, ...counted });
-    return { ...ended, ...counted, breaks, isRepeated: false };
+  const attempt = async (start: RunStart): Promise<Attempt> => {
+    const { breaks = [] } = start.run;
+    observer?.runStarted(start);
+    const ended = await run({
+      ...runOf(start.run, options),
+      resultsIn: directory,
+      progress: (line) => observer?.step(line),
+      listener: (op) => observer?.operationAdded(op),
+    });
+    const counted = { ...ended, ...comparedWith(breaks, ended.results), breaks, isRepeated: false };
+    observer?.runEnded(counted);
+    return counted;
   };
   const entries = runsOf(options);
+  observer?.gateStarted(directory, entries);
   const done = new Set<GateEntry>();
   let isCutOff = false;
   for (const [i, entry] of entries.entries()) {
     if (signal.aborted) break;
-    const { name } = entry.scenario;
-    progress.step(`${i + 1}/${entries.length} ${name}`);
+    const laterRuns = entries.slice(i + 1);
     try {
-      let last = await attempt(entry);
+      let last = await attempt({ run: entry, laterRuns, reason: 'planned' });
       if (last.verdict === 'inconclusive' && !signal.aborted) {
         attempts.push({ ...last, isRepeated: true });
-        progress.step(`${name} was inconclusive: second and last attempt`);
-        last = await attempt(entry);
+        last = await attempt({ run: entry, laterRuns, reason: 'repeat' });
       }
       attempts.push(last);
       const scenarios = scenariosIn(last.results);
@@ -92,8 +115,9 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
       const [failed] = scenarios.length > 1 ? failedChapters(last.results) : [];
       const alone = entry.parts.filter(({ scenario }) => scenario.name === failed);
       if (alone.length > 0 && !signal.aborted && options.failFast !== true) {
-        progress.step(`${failed} has failed: playing it alone on a new cluster`);
-        attempts.push({ ...(await attempt(together(`${failed}-alone`, alone))), isReplay: true });
+        const aloneRun = { ...together(`${failed}-alone`, alone), parts: alone };
+        const replay = await attempt({ run: aloneRun, laterRuns, reason: 'replay' });
+        attempts.push({ ...replay, isReplay: true });
       }
       const isPassed = isAllowed && ['pass', 'unsupported'].includes(last.verdict);
       if (!isPassed && options.failFast === true) break;
@@ -129,13 +153,14 @@ export async function runGate(options: GateOptions, { run, progress }: GateModul
   };
   writeJson(directory, FILES.results, results);
   const checkers = [...new Set(target.gate.flatMap(({ scenario }) => checkersOf(target, scenario)))];
-  return { results, attempts, target, checkers, directory };
+  const plannedCount = entries.flatMap(({ parts }) => parts).length;
+  return { results, attempts, plannedCount, target, checkers, directory };
 }
 
 /** The entries that these options choose, with those of one cluster as the `parts` of one. A shard may be empty. */
 export function runsOf(
   options: Pick<GateOptions, 'target' | 'backend' | 'scope' | 'shard' | 'roundsOf'>,
-): readonly (GateEntry & { readonly parts: readonly GateEntry[] })[] {
+): readonly PlannedRun[] {
   const { target, backend, scope, shard: { index, count } = { index: 1, count: 1 }, roundsOf } = options;
   const chosen = gateOn(target, backend).filter((entry) => entry.quick === true || scope !== 'quick');
   // Neighbours stay together, so that a shard needs few clusters.

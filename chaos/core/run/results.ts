@@ -309,6 +309,8 @@ export interface TargetTexts {
 export interface Gate {
   readonly results: GateResults;
   readonly attempts: readonly Attempt[];
+  /** How many scenarios the gate set out to run. It runs fewer if it stops early. */
+  readonly plannedCount: number;
   /** `properties`: promises, or the names of checkers */
   readonly target: TargetTexts & { readonly properties: readonly string[] };
   /** of the whole gate, also of its scenarios that were not run. A promise holds if all of its checkers have passed */

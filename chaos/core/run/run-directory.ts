@@ -26,6 +26,7 @@ export const FILES = {
   history: 'history.jsonl',
   junit: 'junit.xml',
   report: 'report.html',
+  stepLog: 'steps.log',
 } as const;
 
 const LATEST = 'latest';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { newDirectory } from '../../../test/support/directory.ts';
 import { LATTICE } from '../../lattice/target.ts';
 import { judgeAgain } from '../../pack/judge-again.ts';
-import { renderGate } from '../../report/text.ts';
+import { renderGateOutcome } from '../../report/gate-outcome.ts';
 import { runAndReport } from '../../report/write.ts';
 import { judged } from '../checker.ts';
 import type { Checker, Violation } from '../checker.ts';
@@ -35,6 +35,13 @@ const noKills: Checker = {
     };
   },
 };
+const timeless: Checker = {
+  ...noKills,
+  begin: () => ({
+    add: () => undefined,
+    verdict: () => judged([{ what: 'a kill', at: null, node: null }], 'seen'),
+  }),
+};
 const CLAIMED = { 'no-kills': true } as const;
 
 it('holds a claim only in the chapters that make it, and skips what the cluster cannot play', async () => {
@@ -43,7 +50,7 @@ it('holds a claim only in the chapters that make it, and skips what the cluster 
   const [{ results, directory } = missing()] = gate.attempts;
   expect(gate.results).toMatchObject({ verdict: 'pass', allowedSkips: ['c'], notRun: [] });
   expect(results.checks.find(({ checker }) => checker === 'no-kills')?.detail).toBe('a: seen');
-  expect(renderGate(gate)).toMatch(/^– a +pass .*\n– b +pass .*\n– c +skipped /m);
+  expect(renderGateOutcome(gate, { verbose: true })).toMatch(/^– a +pass .*\n– b +pass .*\n– c +skipped /m);
   expect(readFileSync(path.join(directory, 'report.html'), 'utf8').match(/<h3 id="\w+"/g)).toHaveLength(3);
 
   const targets = { builtIn: targetOf(chapters) };
@@ -61,7 +68,33 @@ it('names the chapter that has failed, and plays it again on a new cluster', asy
     { scenario: 'shared', verdict: 'fail' },
     { scenario: 'b-alone', verdict: 'fail', chapters: [{ name: 'b' }] },
   ]);
-  expect(renderGate(gate)).toMatch(/^– a +\d+ s\n– b +FAIL /m);
+  expect(renderGateOutcome(gate, { verbose: true })).toMatch(/^– a +not implicated +\d+ s\n– b +FAIL /m);
+});
+
+it('begins the outcome of a failed gate with what failed and with its report, and counts truthfully', async () => {
+  const gate = await gateOf([chapter('a', 'freeze', CLAIMED), chapter('b', 'kill', CLAIMED)]);
+  expect(renderGateOutcome(gate).trim().split('\n')).toEqual([
+    'FAIL: no-kills in b',
+    `report: ${path.join(gate.directory, 'report.html')}`,
+    '',
+    'no-kills in b, broken claim: nothing is killed',
+    '  a kill',
+    '  a kill',
+    'Alone on a new cluster, the verdict of b is FAIL.',
+    '',
+    expect.stringMatching(
+      /^2 of 2 scenarios ran on 3 simulated nodes, .*; checks: 3 held, 1 failed, 0 undecided$/,
+    ),
+    `reports in ${gate.directory}`,
+    'verdict: FAIL',
+  ]);
+});
+
+it('blames no single chapter for a violation that has no time', async () => {
+  const gate = await gateOf([chapter('a', 'freeze'), chapter('b', 'kill', { timeless: true })]);
+  const outcome = renderGateOutcome(gate);
+  expect(outcome).toMatch(/^\nFAIL: no-kills in the 2 scenarios of the cluster "shared"\nreport: /);
+  expect(outcome).not.toMatch(/\b0 of/);
 });
 
 it('shows a promise as partial if one of its checkers did not run, and needs leave to skip in CI', async () => {
@@ -69,8 +102,8 @@ it('shows a promise as partial if one of its checkers did not run, and needs lea
   const gate = await gateOf([chapter('a', 'freeze'), chapter('b', 'disk-full', CLAIMED)]);
   import.meta.jest.restoreAllMocks();
   expect(gate.results.verdict).toBe('inconclusive');
-  expect(renderGate(gate)).toMatch(/^shared +pass +◐ /m);
-  expect(renderGate(gate)).toMatch(/^P2 +nothing is killed$/m);
+  expect(renderGateOutcome(gate, { verbose: true })).toMatch(/^shared +pass +◐ /m);
+  expect(renderGateOutcome(gate, { verbose: true })).toMatch(/^P2 +nothing is killed$/m);
 });
 
 it('gives a chapter the same victims when it is alone, and other chapters other ones', () => {
@@ -120,6 +153,7 @@ function targetOf(chapters: readonly Scenario[]): Target {
         ...workload,
         checkers: () => workload.checkers({}).filter(({ name }) => name === 'convergence'),
       })),
+      { name: 'timeless', checkers: (claims) => ('timeless' in claims ? [timeless] : []), open: () => null },
       { name: 'more', checkers: (claims) => ('no-kills' in claims ? [noKills] : []), open: () => null },
     ],
     gate: chapters.map((scenario) => ({ scenario, cluster: 'shared' })),
@@ -138,8 +172,7 @@ function gateOf(chapters: readonly Scenario[]) {
     ...place,
   };
   const allowSkip = chapters.flatMap(({ name }) => (name === 'c' ? name : []));
-  const progress = { step: () => undefined, ended: () => undefined };
-  return runGate({ ...options, allowSkip }, { run: runAndReport, progress });
+  return runGate({ ...options, allowSkip }, { run: runAndReport });
 }
 
 function missing(): never {

@@ -1,4 +1,4 @@
-/** What an output can show, by the conventions of NO_COLOR (no-color.org) and TERM. */
+/** What an output can show, by the conventions of NO_COLOR (no-color.org), TERM and CI. */
 
 export interface Output {
   readonly isTTY?: boolean;
@@ -13,6 +13,8 @@ export interface Terminal {
 }
 
 export function terminalOf(output: Output, env: Readonly<Record<string, string | undefined>>): Terminal {
-  const live = output.isTTY === true && env['TERM'] !== 'dumb';
-  return { live, colours: live && (env['NO_COLOR'] ?? '') === '' };
+  const isCapable = output.isTTY === true && env['TERM'] !== 'dumb';
+  // Some CI services give a job a terminal, but their logs keep every redraw.
+  const isCi = (env['CI'] ?? '') !== '';
+  return { live: isCapable && !isCi, colours: isCapable && (env['NO_COLOR'] ?? '') === '' };
 }
