@@ -29,7 +29,8 @@ import type { NodeSettings, TwinArgs, TwinSettings } from './twin/settings.ts';
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const EXIT_FAILED = 1;
 const EXIT_NOT_STARTED = 3;
-const START_BUDGET_MS = 30_000;
+/** A node starts in two seconds. Under Wine on a busy machine, loading its modules has taken a minute. */
+const START_BUDGET_MS = 120_000;
 const LINE_EVERY_MS = 3000;
 
 async function main(args: TwinArgs): Promise<number> {

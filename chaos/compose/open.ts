@@ -1,6 +1,5 @@
 /** A target file as a target of the lab: each run gets a new copy of its compose project. */
 import { readFileSync, statSync } from 'node:fs';
-import path from 'node:path';
 import { inspect } from 'node:util';
 import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
@@ -13,6 +12,7 @@ import { claimsOf } from '../core/scenario/file.ts';
 import { TargetCluster } from './cluster.ts';
 import { schemaOf } from './schema.ts';
 import { describeEnvironment } from '../backends/docker/environment.ts';
+import { toPortablePath } from '../core/util/files.ts';
 import { randomScenario, readGate, readScenario } from './scenarios.ts';
 import { readDescription, scaled } from './target.ts';
 import type { Description } from './target.ts';
@@ -42,7 +42,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
       const { services, servers } = schema.layout(nodes);
       const serving = [...services].flatMap(([name, [one = '']]) => (servers.includes(one) ? name : []));
       const scales = nodes === null ? [] : serving.map((name) => `.scale('${name}', ${nodes})`);
-      return `Lab.target(${inspect(path.relative('', description.file))})${scales.join('')}`;
+      return `Lab.target(${inspect(toPortablePath('', description.file))})${scales.join('')}`;
     },
     parse: (source, { file, nodes }) =>
       readScenario(file, description, { nodes: nodes ?? undefined }, source),

@@ -89,7 +89,7 @@ describe('the sources of a project', () => {
     [
       'the choices in .env',
       '.',
-      { '.env': 'COMPOSE_FILE=compose.yml:other.yml\nCOMPOSE_PROFILES=a,b' },
+      { '.env': `COMPOSE_FILE=compose.yml${path.delimiter}other.yml\nCOMPOSE_PROFILES=a,b` },
       {},
       { compose: ['compose.yml', 'other.yml'], profiles: ['a', 'b'] },
     ],
@@ -113,7 +113,9 @@ describe('the sources of a project', () => {
     for (const [name, text] of Object.entries({ ...FILES, ...more }))
       writeFileSync(path.join(root, name), text);
     const found = findSources({ compose: [path.join(root, given)] }, shell);
-    expect(JSON.parse(JSON.stringify(found).replaceAll(`${root}/`, ''))).toEqual({
+    const shorten = (files: readonly string[]) =>
+      files.map((file) => file.replace(root + path.sep, '').replaceAll(path.sep, '/'));
+    expect({ ...found, compose: shorten(found.compose), 'env-files': shorten(found['env-files']) }).toEqual({
       profiles: [],
       'env-files': [],
       ...expected,

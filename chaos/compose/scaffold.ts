@@ -4,7 +4,7 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
 import { NODES_MAX } from '../core/fault-spec.ts';
-import { BadFileError } from '../core/util/files.ts';
+import { BadFileError, toPortablePath } from '../core/util/files.ts';
 import { mapValues } from '../core/util/map-values.ts';
 import { Secrets } from '../core/util/secrets.ts';
 import { START_LIMIT_MS } from './cluster.ts';
@@ -62,7 +62,7 @@ export async function scaffold(
   if (taken !== undefined) throw new BadFileError(`${taken} exists; choose another --out`);
   const sources = findSources({ compose: composeFiles, profiles, 'env-files': envFiles });
   const below = (directory: string, all: readonly string[]) =>
-    all.map((file) => path.relative(directory, file));
+    all.map((file) => toPortablePath(directory, file));
   progress(`reading ${below('.', sources.compose).join(', ')}`);
   const override = overrideOf(sources.compose[0] ?? '');
   if (override !== undefined && !sources.compose.includes(override))
@@ -78,7 +78,7 @@ export async function scaffold(
   const own = workload && {
     services: mapValues(fields.services, (service) => ({ ...service, 'may-restart': undefined })),
     steady: undefined,
-    ...('module' in workload ? { module: path.relative(out, workload.module) } : workload),
+    ...('module' in workload ? { module: toPortablePath(out, workload.module) } : workload),
   };
   const whole = { name, ...recorded, ...fields, ...own, ...limit, gate: [{ experiment: 'first.yml' }] };
   const head = options.start === false ? GUESSED_HEAD : OBSERVED_HEAD;

@@ -16,6 +16,7 @@ import { poll } from '../core/util/poll.ts';
 import { freePorts } from '../lattice/cluster/processes/free-ports.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
 import { conditionsOf } from './link.ts';
+import { POSIX_TCP, needs } from '../../test/support/requirements.ts';
 
 const PROGRAM = fileURLToPath(new URL('../backends/proxy/proxy-program.ts', import.meta.url));
 const HOST = '127.0.0.1';
@@ -228,7 +229,7 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
     await eventually(() => client.ending === 'closed');
   });
 
-  it('passes on an early answer to an upload, although the server has closed', async () => {
+  needs(POSIX_TCP).it('passes on an early answer to an upload, although the server has closed', async () => {
     const refusing = net.createServer((socket) =>
       socket.once('data', () => socket.write('no', () => socket.destroy())),
     );

@@ -182,15 +182,20 @@ describe('the key', () => {
     expect(loadKey(file)).toMatchObject({ isNew: false, fingerprint: first.fingerprint });
   });
 
-  it.each(['key.pem', '#key [1].pem'])('is ignored by git as %s, unlike the files beside it', (name) => {
-    const cwd = fresh();
-    execFileSync('git', ['init', '--quiet'], { cwd });
-    for (const file of ['.gitignore', 'ignored', 'kept']) writeFileSync(path.join(cwd, file), 'ignored');
-    loadKey(path.join(cwd, name));
-    loadKey(path.join(cwd, '.aethel', name));
-    const seen = execFileSync('git', ['ls-files', '--others', '--exclude-per-directory=.gitignore'], { cwd });
-    expect(String(seen)).toBe('.aethel/.gitignore\n.gitignore\nkept\n');
-  });
+  needs(checkProgram('git')).it.each(['key.pem', '#key [1].pem'])(
+    'is ignored by git as %s, unlike the files beside it',
+    (name) => {
+      const cwd = fresh();
+      execFileSync('git', ['init', '--quiet'], { cwd });
+      for (const file of ['.gitignore', 'ignored', 'kept']) writeFileSync(path.join(cwd, file), 'ignored');
+      loadKey(path.join(cwd, name));
+      loadKey(path.join(cwd, '.aethel', name));
+      const seen = execFileSync('git', ['ls-files', '--others', '--exclude-per-directory=.gitignore'], {
+        cwd,
+      });
+      expect(String(seen)).toBe('.aethel/.gitignore\n.gitignore\nkept\n');
+    },
+  );
 
   needs(FILE_MODES).it('is refused when others can read it, or when it is none', () => {
     const open = path.join(place, 'open.pem');

@@ -208,7 +208,9 @@ describe('a log file', () => {
     const lines = out.lines();
     expect(lines).toHaveLength(2);
     expect(lines[0]).toContain('still here');
-    expect(lines[1]).toMatch(/warn .*log lines cannot be written {2}sink=file reason=failed code=EISDIR$/);
+    expect(lines[1]).toMatch(
+      /warn .*log lines cannot be written {2}sink=file reason=failed code=(EISDIR|EBADF)$/,
+    );
   });
 });
 

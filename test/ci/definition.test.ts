@@ -67,7 +67,7 @@ needs(POSIX_SHELL).describe('the steps', () => {
       ({ command }) => command.match(/(?<=test:system -- )[\w/-]+/g) ?? [],
     );
     const tests = globSync('*/*.system.ts', { cwd: path.join(ROOT, 'test') }).map((file) =>
-      file.replace('.system.ts', ''),
+      file.replace('.system.ts', '').replaceAll(path.sep, '/'),
     );
     const forgotten = tests.filter(
       (test) => !selected.includes(test) && !selected.includes(path.dirname(test)),
@@ -79,7 +79,9 @@ needs(POSIX_SHELL).describe('the steps', () => {
     const commands = readCiSteps().map(({ command }) => command);
     // The shop has planted bugs instead, which the system tests `package` and `sweep` find.
     const targets = globSync('targets/*/target.yml', { cwd: ROOT }).filter((file) => !file.includes('shop'));
-    expect(targets.filter((file) => !commands.some((command) => command.includes(file)))).toEqual([]);
+    expect(
+      targets.filter((file) => !commands.some((command) => command.includes(file.replaceAll(path.sep, '/')))),
+    ).toEqual([]);
   });
 });
 

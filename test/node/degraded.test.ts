@@ -88,7 +88,7 @@ it(
 );
 
 needs(STRACE).it(
-  'reports a disk whose flushes take a second (skipped without strace)',
+  'reports a disk whose flushes take a second',
   async () => {
     const started = await startedNode(nodes);
     await started.node.halt();

@@ -65,6 +65,6 @@ needs(LINUX).describe.each([NODE_20, NODE_22, NODE_24])('Node $node with npm $np
   });
 
   it('plays the tour of the demo', async () => {
-    expect(await terminal.run('npm run demo -- --once')).toContain('PASS');
+    expect(await terminal.run('npm run demo -- --once')).toMatch(/^(\d+) of \1 hypotheses confirmed/m);
   });
 });

@@ -13,7 +13,7 @@ export function makeDirectoryOfRun(): string {
   // Some tests continue as another user.
   chmodSync(directory, 0o755);
   for (const name of ['TMPDIR', 'TEMP', 'TMP']) process.env[name] = directory;
-  process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
+  process.once('exit', () => removeDirectory(directory));
   // A signal ends jest without that event. The pause lets the programs of the tests end first.
   if (process.platform === 'linux') deferCleanUp('[ ! -d "$1" ] || { sleep 3; rm -rf "$1"; }', directory);
   return directory;
@@ -30,5 +30,14 @@ export function useDirectory(take: (directory: string) => void): void {
     directory = newDirectory();
     take(directory);
   });
-  afterEach(() => rmSync(directory, { recursive: true, force: true }));
+  afterEach(() => removeDirectory(directory));
+}
+
+/** Windows cannot remove a file that is still open. Such a directory stays until the run ends, or else for good. */
+export function removeDirectory(directory: string): void {
+  try {
+    rmSync(directory, { recursive: true, force: true });
+  } catch (error) {
+    if (process.platform !== 'win32') throw error;
+  }
 }

@@ -4,14 +4,14 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { createServer, type AddressInfo, type Server } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
 import { CLUSTER_KEY } from './cluster-keys.ts';
-import { newDirectory } from './directory.ts';
+import { newDirectory, removeDirectory } from './directory.ts';
 import { talk } from './talk.ts';
 
 /** The bundle that jest made (test/support/build-node.ts); the sources outside of jest. */
@@ -106,7 +106,7 @@ export class NodeProcess {
 
   async close(): Promise<void> {
     await this.halt();
-    rmSync(this.directory, { recursive: true, force: true });
+    removeDirectory(this.directory);
   }
 
   #isSaid(what: string | RegExp): boolean {

@@ -29,6 +29,12 @@ export const OPEN_FILE_REMOVAL: Requirement = {
 };
 export const ROOT_USER: Requirement = { description: 'root', isMet: process.getuid?.() === 0 };
 
+/** Windows discards unread data when a connection is reset, and its send buffer takes a write of any size. */
+export const POSIX_TCP: Requirement = {
+  description: 'TCP buffers as on POSIX systems',
+  isMet: IS_POSIX,
+};
+
 /** macOS has only 127.0.0.1. */
 export const LOOPBACK_RANGE: Requirement = {
   description: 'loopback addresses such as 127.0.0.2',

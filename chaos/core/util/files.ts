@@ -1,5 +1,6 @@
 /** Reads files that people write, in YAML or JSON. Every problem is reported at once, each with its line. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
+import { relative, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { isAlias, isMap, isNode, isSeq, LineCounter, parseDocument } from 'yaml';
 import type { Document } from 'yaml';
@@ -127,3 +128,8 @@ export const Budget = z.union([z.literal(false), Duration]).optional();
 
 /** The name of a target, an experiment, a port or a variable. It is safe to use in file and image names. */
 export const Name = z.string().regex(/^[a-z0-9][a-z0-9-]{0,39}$/, 'must be 1 to 40 of a-z, 0-9 and -');
+
+/** Returns the path from `directory` to `file` with slashes, so that a file written on Windows also works elsewhere. */
+export function toPortablePath(directory: string, file: string): string {
+  return relative(directory, file).replaceAll(sep, '/');
+}

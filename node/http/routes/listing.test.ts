@@ -7,6 +7,7 @@ import { call, eventually } from '../../../test/support/http-client.ts';
 import { EntriesResponse, KeysResponse, Problem } from '../schemas.ts';
 import type { HttpServer } from '../server/server.ts';
 import { volume } from '../../../test/support/volume.ts';
+import { POSIX_TCP, needs } from '../../../test/support/requirements.ts';
 
 const ODD = [
   'a%41',
@@ -240,7 +241,7 @@ describe('listings of large values', () => {
     expect(await listed(port, 1000)).toEqual(KEYS);
   });
 
-  it('are refused with 503 when their turn does not come in time', async () => {
+  needs(POSIX_TCP).it('are refused with 503 when their turn does not come in time', async () => {
     const lattice = filled();
     const pages = { capacity: LARGE, stallMs: 60_000, waitMs: 50 };
     const { port } = await start(lattice, { pageBytesMax: LARGE, pools: { pages } });

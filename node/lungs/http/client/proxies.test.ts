@@ -111,7 +111,7 @@ describe('HttpLung behind a proxy', () => {
     expect(proxy.asked).toEqual([]);
   });
 
-  needs(OPENSSL).describe('over TLS with a private CA (skipped without openssl)', () => {
+  needs(OPENSSL).describe('over TLS with a private CA', () => {
     const trusted = getCACertificates('default');
     let ca: ThrowAwayCa;
     beforeAll(() => {
