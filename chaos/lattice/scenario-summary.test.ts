@@ -1,5 +1,5 @@
 import { FAULT, LAB } from '../plugin.ts';
-import type { FaultSpec, Op } from '../plugin.ts';
+import type { Effect, FaultSpec, Op } from '../plugin.ts';
 import { OBSERVED } from './observations.ts';
 import { LatticeSummarizer } from './scenario-summary.ts';
 
@@ -18,6 +18,12 @@ it('states the times from the cut to the flip, and from the heal to the return a
     text: 'sync_mode P2P → HTTP in 1.2 s, back in 0.5 s; Merkle roots equal after 0.6 s',
     isAsExpected: true,
   });
+});
+
+it('says so if the time of a flip includes a restart of the node', () => {
+  const fault = createFault({ kind: 'p2p-port-taken', nodes: ['node1'] }, 1_000, 6_000, 'restarted');
+  const ops = [...fault, createStatus('HTTP', 4_000), createStatus('P2P', 7_000)];
+  expect(summarize(ops).text).toMatch(/^sync_mode P2P → HTTP in 3\.0 s \(with a restart\), back in 1\.0 s;/);
 });
 
 it('says so if the fault leaves P2P alone', () => {
@@ -60,8 +66,13 @@ function summarize(ops: readonly Op[]) {
   return summarizer.summarize(0, Infinity);
 }
 
-function createFault(spec: FaultSpec, begunAt: number, healedAt: number): readonly Op[] {
-  const facts = { id: 0, spec, label: '', effect: 'links', destroysState: false, nodes: [] } as const;
+function createFault(
+  spec: FaultSpec,
+  begunAt: number,
+  healedAt: number,
+  effect: Effect = 'links',
+): readonly Op[] {
+  const facts = { id: 0, spec, label: '', effect, destroysState: false, nodes: spec.nodes ?? [] } as const;
   return [
     { ...FAULT.op({ ...facts, phase: 'begun' }), time: begunAt },
     { ...FAULT.op({ ...facts, phase: 'complete' }), time: begunAt + 100 },

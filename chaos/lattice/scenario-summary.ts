@@ -9,6 +9,7 @@ import type { Op, ScenarioSummarizer, ScenarioSummary } from '../plugin.ts';
 import { OBSERVED } from './observations.ts';
 import { Reachability } from './reachability.ts';
 import type { Period } from './reachability.ts';
+import { isBlurred } from './windows.ts';
 
 /** A time in which faults leave a node without P2P. All times are on the history's clock. */
 interface ExpectedFlip {
@@ -64,7 +65,8 @@ export class LatticeSummarizer implements ScenarioSummarizer {
       Map.groupBy(observed, ({ mode }) => mode),
       ([mode, samples]) => {
         const timesMs = samples.map((flip) => this.#getReportedAt(flip) - flip.causedAt);
-        return `P2P → ${mode} in ${formatSlowest(timesMs)}`;
+        const remark = samples.some((flip) => this.#includesRestart(flip)) ? ' (with a restart)' : '';
+        return `P2P → ${mode} in ${formatSlowest(timesMs)}${remark}`;
       },
     );
     const { text, isAsExpected } = this.#summarizeReturns(observed);
@@ -97,6 +99,12 @@ export class LatticeSummarizer implements ScenarioSummarizer {
   #isMissed(flip: ExpectedFlip): boolean {
     const limitMs = this.#reachability.modeLimitMs(flip.node, flip.mode, flip.from);
     return this.#getReportedAt(flip) > flip.to && flip.to - flip.from > limitMs;
+  }
+
+  /** The time of such a flip is mostly that of the restart, and must not be mistaken for a slow failover. */
+  #includesRestart(flip: ExpectedFlip): boolean {
+    const faults = this.#reachability.faults.all.filter(({ effect }) => effect === 'restarted');
+    return isBlurred(faults, flip.node, flip.causedAt, this.#getReportedAt(flip));
   }
 
   #getReportedAt({ node, mode, causedAt }: ExpectedFlip): number {
