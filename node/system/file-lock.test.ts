@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { newDirectory } from '../../test/support/directory.ts';
 import { lockFile, tryLock } from './file-lock.ts';
 import { runToken } from '../cli/token-command.ts';
-import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
+import { needs, OPEN_FILE_REMOVAL, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
 
 let directory: string;
 let file: string;
@@ -27,14 +27,17 @@ needs(SYMBOLIC_LINKS).it('admits one holder, also through a link, and leaves no 
   expect(readdirSync(directory).toSorted()).toEqual(['file', 'link']);
 });
 
-it('leaves the lock of another holder alone, after its own file was replaced', () => {
-  const unlock = tryLock(file);
-  rmSync(file);
-  const unlockOther = tryLock(file);
-  unlock?.();
-  expect(tryLock(file)).toBeNull();
-  unlockOther?.();
-});
+needs(OPEN_FILE_REMOVAL).it(
+  'leaves the lock of another holder alone, after its own file was replaced',
+  () => {
+    const unlock = tryLock(file);
+    rmSync(file);
+    const unlockOther = tryLock(file);
+    unlock?.();
+    expect(tryLock(file)).toBeNull();
+    unlockOther?.();
+  },
+);
 
 it('is free when its holder was killed', async () => {
   const child = await ready('file-lock.ts', 'lockFile', 'lockFile(file, 0);', '');
