@@ -11,7 +11,12 @@ const INSTALL_BUDGET_MS = 300_000;
  * @returns the path of a file of this package, which is installed at the first call
  */
 export function condaFile(spec: string, file: string): string {
-  const prefix = path.join(homedir(), '.cache', 'aethel', spec.replace('=', '-'));
+  return path.join(installCondaPackages([spec]), file);
+}
+
+/** @returns the directory of an environment with these packages, which are installed at the first call */
+export function installCondaPackages(specs: readonly string[]): string {
+  const prefix = path.join(homedir(), '.cache', 'aethel', specs.join('_').replaceAll('=', '-'));
   const installed = path.join(prefix, '.installed');
   if (!existsSync(installed)) {
     const args = [
@@ -24,8 +29,8 @@ export function condaFile(spec: string, file: string): string {
       '-c',
       'conda-forge',
     ];
-    execFileSync('micromamba', [...args, spec], { stdio: 'pipe', timeout: INSTALL_BUDGET_MS });
+    execFileSync('micromamba', [...args, ...specs], { stdio: 'pipe', timeout: INSTALL_BUDGET_MS });
     writeFileSync(installed, '');
   }
-  return path.join(prefix, file);
+  return prefix;
 }

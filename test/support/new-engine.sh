@@ -1,7 +1,11 @@
 #!/usr/bin/env bash
-# Runs a command beside a new Docker engine, which has the containerd image store and an empty build cache.
+# Runs a command beside a new container engine, which has an empty build cache.
 #
-#   new-engine.sh COMMAND...        needs root, dockerd and slirp4netns
+#   [ENGINE_KIND=KIND] new-engine.sh COMMAND...        needs root, dockerd and slirp4netns
+#
+# KIND names a file in engines/. The default, `native`, is Docker with the containerd image store. The command runs as
+# root, and its `docker` reaches the engine directly. `as-user COMMAND...` runs a command as a user of that kind of
+# engine would: for example without root, in another network, or in a container.
 #
 # Both get their own network, processes and /run. So the engine has the usual socket and free ports, and cannot touch
 # the bridge or the iptables of the machine's engine. Builds reach package registries through slirp4netns. If the
@@ -10,6 +14,7 @@ set -euo pipefail
 
 if [[ $$ != 1 ]]; then
   directory=$(mktemp -d /var/tmp/aethel-engine.XXXXXX)
+  chmod 755 "$directory"
   clean_up() {
     jobs -p | xargs --no-run-if-empty kill -KILL 2>/dev/null || true
     wait 2>/dev/null
@@ -48,18 +53,33 @@ umount --lazy /sys
 mount -t sysfs sysfs /sys
 mount --move /run/cgroup /sys/fs/cgroup
 
-echo '{ "features": { "containerd-snapshotter": true } }' >"$directory/daemon.json"
-flock "$directory" dockerd --config-file "$directory/daemon.json" --data-root "$directory/data" \
-  --exec-opt native.cgroupdriver=cgroupfs --cgroup-parent "/${directory##*/}" >"$directory/dockerd.log" 2>&1 &
-if ! timeout 120 sh -c 'until ip link show tap0 && docker version; do sleep 0.2; done' >/dev/null 2>&1; then
+mkdir /run/bin
+PATH=/run/bin:$PATH
+engines=$(dirname "$(readlink -f "$0")")/engines
+
+# wait_until CONDITION: ends this script with the logs if the shell condition does not become true.
+wait_until() {
+  timeout 120 sh -c "until $1; do sleep 0.2; done" >/dev/null 2>&1 && return
   tail "$directory"/*.log >&2
   exit 3
-fi
+}
+
+# define_as_user WORDS...: creates the command `as-user`, which runs its arguments behind these words.
+define_as_user() {
+  printf '#!/usr/bin/env bash\nexec %s "$@"\n' "${*@Q}" >/run/bin/as-user
+  chmod 755 /run/bin/as-user
+}
+
+wait_until 'ip link show tap0'
+# shellcheck source=/dev/null
+source "$engines/${ENGINE_KIND:-native}.sh"
+wait_until 'docker version'
 if [[ -f $directory/base.tar ]]; then
   docker load --quiet --input "$directory/base.tar" >/dev/null
   for name in node:24-bookworm-slim debian:bookworm-slim; do docker tag aethel/base:24 "$name"; done
   docker rmi aethel/base:24 >/dev/null
 fi
+if declare -F start_client >/dev/null; then start_client; fi
 # The shell stays process 1, to collect orphans. A background job would ignore Ctrl-C.
 env --default-signal "$@" <&0 &
 wait $!
