@@ -1,14 +1,14 @@
 # A lattice on one machine:  docker compose up --scale node=5      (add --build after the sources have changed)
 #
 # The replicas find each other by the service's DNS name. Each keeps its state in its own slot of one shared volume.
-# Ports 8000-8019 are published on 127.0.0.1 only.
+# Each replica gets a free port on 127.0.0.1, which `docker compose ps` shows.
 # `down`, `up`, scaling and new images keep the state; `down -v` deletes it (docs/how-to/run.md, "What keeps your
 # data"). Compose names the project after this directory. Two checkouts whose directories have the same name need -p or
 # COMPOSE_PROJECT_NAME. Add overlays with compose/enable.sh: a command with -f drops those that it does not name.
 #
 #   AETHEL_BASE_IMAGE   base image of the node (without a registry: aethel/base:24, see docs/how-to/offline.md)
 #   AETHEL_TAG          tag of aethel/node (dev)
-#   AETHEL_PORTS        ports on 127.0.0.1, at least one per replica (8000-8019)
+#   AETHEL_PORTS        ports on 127.0.0.1, at least one per replica, such as 8000-8019. Podman takes no range (0: any)
 #   AETHEL_API_TOKEN    the bearer token that clients need for writes; default: a random one, which this prints:
 #                       docker compose exec node aethel token show
 x-image: &image
@@ -63,7 +63,7 @@ services:
       AETHEL_LOG_LEVEL: ${AETHEL_LOG_LEVEL:-info}
       AETHEL_LOG_FORMAT: ${AETHEL_LOG_FORMAT:-pretty}
     ports:
-      - '127.0.0.1:${AETHEL_PORTS:-8000-8019}:8000'
+      - '127.0.0.1:${AETHEL_PORTS:-0}:8000'
     volumes:
       # All replicas share this volume. Each locks a free slot in it; the kernel releases the lock when the replica
       # ends.

@@ -17,6 +17,7 @@ install_needs() {
         ;;
       browser) has_program google-chrome || programs+=('chromium=chromium fonts-inter') ;;
       namespaces) programs+=(slirp4netns ip=iproute2 iptables) ;;
+      rootless-engines) programs+=(rootlesskit newuidmap=uidmap catatonit nft=nftables) ;;
       proxies) programs+=(nginx tinyproxy=tinyproxy-bin curl ip=iproute2) ;;
       http-tools) programs+=(curl jq) ;;
       model-checker) programs+=(spin 'gcc=gcc libc6-dev') ;;

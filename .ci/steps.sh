@@ -83,8 +83,9 @@ step powershell full '' "PowerShell passes the README's commands on unchanged" \
   'require_micromamba; npm run test:system -- platforms/powershell'
 step wine full debootstrap 'under Wine, the launcher works and jest finds the tests' \
   'run_as_root npm run test:system -- platforms/wine'
-step engines full 'docker namespaces' 'the lab works on a remote engine, rootless Docker, Podman, and in a container' \
-  'run_as_root npm run test:system -- platforms/engines'
+step engines full 'docker namespaces rootless-engines' \
+  'the lab works on a remote engine, rootless Docker, Podman, and in a container' \
+  'require_micromamba; run_as_root npm run test:system -- platforms/engines'
 
 # ---- nightly -----------------------------------------------------------------------------------------------------
 

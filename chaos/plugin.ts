@@ -78,7 +78,7 @@ export { clockEnvironment, CLOCKS_DIRECTORY, fakedClock, lendClocks } from './ba
 export { cloneContainer, type Changes } from './backends/docker/clone.ts';
 export { ComposeCluster, type Replica } from './backends/docker/cluster.ts';
 export { NUMBER_LABEL, PROJECT_LABEL, SERVICE_LABEL, connectEngine } from './backends/docker/engine.ts';
-export { executeIn, labelsOf, runToEnd } from './backends/docker/engine.ts';
+export { executeIn, isPodman, labelsOf, runToEnd } from './backends/docker/engine.ts';
 export type { Inspection } from './backends/docker/engine.ts';
 export { describeEnvironment } from './backends/docker/environment.ts';
 export { FAULTS_IMAGE, ensureFaultsImage, ensureImage, inspectImage } from './backends/docker/image.ts';

@@ -17,6 +17,8 @@ const FILES = {
   'proxy-program.ts': 'chaos/backends/proxy/proxy-program.ts',
   'proxy.ts': 'chaos/backends/proxy/proxy.ts',
   'pipe.ts': 'chaos/backends/proxy/pipe.ts',
+  'tunnel-server.cjs': 'chaos/backends/proxy/tunnel-server.cjs',
+  'doctor-project.yml': 'chaos/cli/doctor-project.yml',
   'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',
   shipped: 'chaos/lattice/scenarios/shipped',
 };

@@ -308,7 +308,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
     }),
   },
   doctor: {
-    says: 'check which faults this machine supports; builds a helper image and starts a few containers',
+    says: 'start a small compose service, try each kind of fault on it, and say what to do about problems',
     options: ['json'],
     read: () => ({ command: 'doctor' }),
   },

@@ -1,75 +1,75 @@
 /** `chaos doctor`: tries what this machine supports, and says what to do about the rest. */
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
-import { connectEngine, listLabelled, removeLabelled } from '../backends/docker/engine.ts';
+import type { ContainerRuntimeClient } from 'testcontainers';
+import { compose } from '../backends/docker/compose.ts';
+import { connectEngine, describeEngineVersion } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE, ensureFaultsImage } from '../backends/docker/image.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
-import { diagnoseContainers, whyFails } from '../backends/docker/diagnosis.ts';
-import type { FaultKind } from '../core/fault-kind.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { inCheckout, IS_PACKAGED } from '../core/util/program.ts';
-import { BUILT_IN_FAULTS } from '../faults/index.ts';
+import { EXIT_CODES } from '../core/verdict.ts';
+import { tryFaults } from './fault-trials.ts';
+import type { Diagnosis } from './fault-trials.ts';
 import { isEngineRequired } from './without-engine.ts';
 
-const TRY_NETEM = 'tc qdisc add dev lo root netem delay 1ms';
+/** Without these the lab is of no use. Any other problem only makes some scenarios unsupported. */
+const ESSENTIALS = ['service', 'connection', 'partition', 'kill', 'clean-up'];
 
 /** @returns exit code: 0 when the lab can run, 3 when it cannot */
-export async function diagnose(say: (line: string) => void, signal: AbortSignal): Promise<number> {
-  const checks: object[] = [];
+export async function diagnose(print: (line: string) => void, signal: AbortSignal): Promise<number> {
+  const checks: Diagnosis[] = [];
   addToJson({ checks });
-  const report = (what: string, ok: boolean, detail: string): void => {
-    checks.push({ what, ok, detail });
-    say(`${ok ? 'yes' : 'no '}  ${what.padEnd(27)} ${detail}`);
+  const report = (diagnosis: Diagnosis): void => {
+    checks.push(diagnosis);
+    print(`${diagnosis.ok ? 'yes' : 'no '}  ${diagnosis.what.padEnd(18)} ${diagnosis.detail}`);
   };
-  if (!IS_PACKAGED) report('processes', true, `Node ${process.version}; run with --cluster processes`);
-  const engine = await connectEngine().catch((error: unknown) => {
-    if (!(error instanceof BackendUnavailableError)) throw error;
-    report('engine', false, error.message);
-    return null;
-  });
+
+  if (!IS_PACKAGED)
+    report({ what: 'processes', ok: true, detail: `Node ${process.version}; run with --cluster processes` });
+
+  const engine = await checkEngine(report);
   if (engine === null) {
-    if (IS_PACKAGED) return 3;
-    const runs = !isEngineRequired();
-    report('gate', runs, runs ? 'runs on processes, not containers' : 'needs an engine, because CI is set');
-    return runs ? 0 : 3;
+    if (IS_PACKAGED) return EXIT_CODES.error;
+    const ok = !isEngineRequired();
+    report({
+      what: 'gate',
+      ok,
+      detail: ok ? 'runs on processes, not containers' : 'needs an engine, because CI is set',
+    });
+    return ok ? EXIT_CODES.pass : EXIT_CODES.error;
   }
-  const { dockerode } = engine.container;
-  const version = await dockerode.version();
-  report('engine', true, `Docker ${version.Version}, kernel ${version.KernelVersion ?? 'unknown'}`);
-  const compose = await output('docker', ['compose', 'version', '--short']);
-  report(
-    'compose',
-    compose !== null,
-    compose ?? `the plugin docker-compose is missing${inCheckout(': scripts/bootstrap/docker-engine.sh')}`,
-  );
+  if (!(await checkCompose(report, signal))) return EXIT_CODES.error;
 
-  await ensureFaultsImage(engine, say, signal);
-  report('faults image', true, FAULTS_IMAGE);
-  const runId = `doctor-${process.pid}`;
-  try {
-    if (!IS_PACKAGED) {
-      const netem = await whyFails(engine, runId, TRY_NETEM, ['NET_ADMIN']);
-      report('netem', netem === null, netem ?? 'the kernel has it; the lab still delays with proxies');
-    }
-    const whyNot = await diagnoseContainers(engine, runId);
-    for (const kind of IS_PACKAGED ? BUILT_IN_FAULTS.filter(worksOnTargets) : BUILT_IN_FAULTS) {
-      const reason = whyNot(kind);
-      report(kind.name, reason === null, reason === null ? 'supported' : `unsupported: ${reason}`);
-    }
-    return compose === null || whyNot({ needs: 'cut' }) !== null ? 3 : 0;
-  } finally {
-    await removeLabelled(engine, await listLabelled(engine, runId));
-  }
+  await ensureFaultsImage(engine, print, signal);
+  report({ what: 'faults image', ok: true, detail: FAULTS_IMAGE });
+
+  await tryFaults(engine, report, signal);
+  const canRun = ESSENTIALS.every((essential) => checks.some(({ what, ok }) => ok && what === essential));
+  return canRun ? EXIT_CODES.pass : EXIT_CODES.error;
 }
 
-function worksOnTargets({ needs }: FaultKind): boolean {
-  return needs !== 'clock' && needs !== 'hog' && needs !== 'startElsewhere';
-}
-
-async function output(command: string, args: readonly string[]): Promise<string | null> {
+async function checkEngine(report: (diagnosis: Diagnosis) => void): Promise<ContainerRuntimeClient | null> {
   try {
-    return (await promisify(execFile)(command, [...args])).stdout.trim();
-  } catch {
+    const engine = await connectEngine();
+    const detail = `${await describeEngineVersion(engine)}, at ${process.env['DOCKER_HOST']}`;
+    report({ what: 'engine', ok: true, detail });
+    return engine;
+  } catch (error) {
+    if (!(error instanceof BackendUnavailableError)) throw error;
+    report({ what: 'engine', ok: false, detail: error.message });
     return null;
+  }
+}
+
+async function checkCompose(report: (diagnosis: Diagnosis) => void, signal: AbortSignal): Promise<boolean> {
+  try {
+    const version = await compose(['version', '--short'], { signal });
+    report({ what: 'compose', ok: true, detail: version.trim() });
+    return true;
+  } catch {
+    signal.throwIfAborted();
+    const script = inCheckout(' (scripts/bootstrap/docker-engine.sh)');
+    const remedy = `install the docker command and its Compose plugin${script}`;
+    report({ what: 'compose', ok: false, detail: `\`docker compose\` does not run; ${remedy}` });
+    return false;
   }
 }

@@ -1,11 +1,17 @@
 /**
  * Copies host paths into volumes. A helper container does the work, because it can read other users' files and keep
- * their owners. It mounts the host read-only. Helper and volumes have the run's labels, so every clean-up finds them.
+ * their owners. It mounts the host read-only. If the engine cannot see the path, the lab uploads the files to the
+ * helper instead. Helper and volumes have the run's labels, so every clean-up finds them.
  */
 import { addAbortListener } from 'node:events';
+import { statSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import path from 'node:path';
+import { Readable } from 'node:stream';
+import { create as createTarball } from 'tar';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BadFileError } from '../core/util/files.ts';
-import { labelsOf } from '../backends/docker/engine.ts';
+import { labelsOf, removeContainer } from '../backends/docker/engine.ts';
 import type { Container } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE } from '../backends/docker/image.ts';
 import type { Copier } from './mounts.ts';
@@ -19,6 +25,8 @@ interface MountCopierOptions {
 }
 
 const PROGRESS_EVERY_MS = 5_000;
+/** A file system that a virtual machine shares with its host may round the time of a file. */
+const TIME_TOLERANCE_MS = 2_000;
 const REMEDY = 'mount it and the paths below it with :ro, or replace it in a second compose file';
 /** Arguments: the group or '', then the subpaths. Prints where the copy is. */
 const COPY = `
@@ -41,13 +49,36 @@ export class MountCopier implements Copier {
     this.#options = options;
   }
 
+  /** The engine may have created an empty directory at the same path, so this compares the times of the last change. */
+  async isHiddenFromEngine(source: string): Promise<boolean> {
+    const localTimeMs = findModificationTimeMs(source);
+    if (localTimeMs === null) return false;
+
+    const helper = await this.#createHelper(source, null);
+    try {
+      const engineTimeMs = await findMountModificationTimeMs(helper);
+      if (engineTimeMs === null) return true;
+      // A program may have changed the file since the first look.
+      const latestTimeMs = findModificationTimeMs(source) ?? localTimeMs;
+      return (
+        engineTimeMs < localTimeMs - TIME_TOLERANCE_MS || engineTimeMs > latestTimeMs + TIME_TOLERANCE_MS
+      );
+    } finally {
+      await helper.remove({ force: true });
+    }
+  }
+
   /** @throws BadFileError, or the signal's reason */
   async copy(source: string, volume: string, subpaths: readonly string[]): Promise<string> {
     const { runId, signal } = this.#options;
     const { dockerode } = this.#engine.container;
     try {
       await dockerode.createVolume({ Name: volume, Labels: labelsOf(runId) });
-      const place = await this.#fill(await this.#createHelper(source, volume), source, subpaths);
+      const isHidden = await this.isHiddenFromEngine(source);
+      const helper = await this.#createHelper(isHidden ? null : source, volume);
+      await helper.start();
+      if (isHidden) await this.#upload(helper, source);
+      const place = await this.#fill(helper, source, subpaths);
       // An older engine ignores a subpath, and mounts the whole volume.
       if ((place !== '.' || subpaths.length > 0) && Number((await dockerode.version()).ApiVersion) < 1.45)
         throw new Error('single files and nested mounts need Docker 26; upgrade the engine');
@@ -60,7 +91,7 @@ export class MountCopier implements Copier {
   }
 
   /** Only the engine knows whether the source exists. Unlike `Binds`, `Mounts` never creates it. */
-  async #createHelper(source: string | null, volume: string): Promise<Container> {
+  async #createHelper(source: string | null, volume: string | null): Promise<Container> {
     try {
       return await this.#engine.container.dockerode.createContainer({
         Image: FAULTS_IMAGE,
@@ -71,7 +102,7 @@ export class MountCopier implements Copier {
           CapAdd: ['CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID'],
           // With SELinux, the alternative is to relabel the user's files.
           SecurityOpt: ['label=disable'],
-          Binds: [`${volume}:/to`],
+          Binds: volume === null ? [] : [`${volume}:/to`],
           Mounts: source === null ? [] : [{ Type: 'bind', Source: source, Target: '/from', ReadOnly: true }],
         },
       });
@@ -81,9 +112,28 @@ export class MountCopier implements Copier {
     }
   }
 
+  /** Puts the files at /from in the helper. Beyond the limit it leaves out the rest, since `#fill` refuses the copy. */
+  async #upload(helper: Container, source: string): Promise<void> {
+    const { limitMib, signal, progress } = this.#options;
+    progress(`uploading ${source}, which the engine cannot see`);
+    let bytesLeft = (limitMib - this.#totalMib) * 2 ** 20;
+    const fitsLimit = (_file: string, { size = 0 }: { readonly size?: number }): boolean => {
+      const fits = bytesLeft >= 0;
+      bytesLeft -= size;
+      return fits;
+    };
+
+    // Without the dot, tar would take a name that begins with @ for another archive.
+    const name = `./${path.basename(source)}`;
+    const tarball = createTarball({ cwd: path.dirname(source), filter: fitsLimit, strict: true }, [name]);
+    const { promise: unreadable, reject } = Promise.withResolvers<never>();
+    const body = Readable.from(tarball, { objectMode: false }).on('error', reject);
+    await Promise.race([helper.putArchive(body, { path: '/mnt', abortSignal: signal }), unreadable]);
+    await this.#run(helper, 'cd /mnt; mv "$1" /from', [name]);
+  }
+
   async #fill(helper: Container, source: string, subpaths: readonly string[]): Promise<string> {
     const { limitMib, signal, progress } = this.#options;
-    await helper.start();
     const interrupt = addAbortListener(signal, () => void helper.kill().catch(() => undefined));
     let timer: NodeJS.Timeout | undefined;
     try {
@@ -103,7 +153,7 @@ export class MountCopier implements Copier {
     } finally {
       clearInterval(timer);
       interrupt[Symbol.dispose]();
-      await helper.remove({ force: true });
+      await removeContainer(helper);
     }
   }
 
@@ -119,4 +169,22 @@ export class MountCopier implements Copier {
       throw new Error(`${stderr.split('\n', 1)[0]}; if a program writes to it, stop that first`);
     return stdout.trim();
   }
+}
+
+/** @returns null if the path is missing, or in a directory that only another user can read */
+function findModificationTimeMs(file: string): number | null {
+  try {
+    return statSync(file).mtimeMs;
+  } catch {
+    return null;
+  }
+}
+
+/** Works on a helper that has never run. @returns null if the helper has no mount at /from */
+async function findMountModificationTimeMs(helper: Container): Promise<number | null> {
+  const response = (await helper.infoArchive({ path: '/from' }).catch(() => null)) as IncomingMessage | null;
+  const header = response?.resume().headers['x-docker-container-path-stat'];
+  if (typeof header !== 'string') return null;
+  const { mtime } = JSON.parse(Buffer.from(header, 'base64').toString()) as { readonly mtime: string };
+  return Date.parse(mtime);
 }

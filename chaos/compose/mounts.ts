@@ -1,6 +1,7 @@
 /**
- * Replaces the host mounts that a project could change with volumes that hold copies. Mounts that overlap on the host
- * share one volume, so services still see each other's writes. Secrets and configs stay: compose mounts them read-only.
+ * Replaces host mounts with volumes that hold copies: the mounts that a project could change, and those whose files the
+ * engine cannot see, because it has another file system than the lab. Mounts that overlap on the host share one volume,
+ * so services still see each other's writes. Secrets and configs stay if the engine sees them: they are read-only.
  */
 import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
@@ -14,6 +15,8 @@ type Mount = NonNullable<ComposeService['volumes']>[number];
 export interface Copier {
   /** a group that services need in order to write to the copies */
   readonly group: string | null;
+  /** Whether this path exists for the lab, while the engine has no such file or another one. */
+  isHiddenFromEngine(source: string): Promise<boolean>;
   /**
    * Creates the volume, with a copy of `source`.
    * @param subpaths mounted paths below the source. Missing ones become directories, as they would on the host
@@ -22,8 +25,16 @@ export interface Copier {
   copy(source: string, volume: string, subpaths: readonly string[]): Promise<string>;
 }
 
-/** @param project the result of `copyOf`. @throws what the copier throws */
-export async function withCopiedMounts(project: Project, copier: Copier): Promise<Project> {
+/** The directory in which compose puts a secret or a config, unless its target is an absolute path. */
+const DEFAULT_DIRECTORIES = { secrets: '/run/secrets', configs: '/' } as const;
+
+/** @param original the result of `copyOf`. @throws what the copier throws */
+export async function withCopiedMounts(original: Project, copier: Copier): Promise<Project> {
+  const project = await mountHiddenFiles(
+    await mountHiddenFiles(original, 'secrets', copier),
+    'configs',
+    copier,
+  );
   const mounts = Object.values(project.services)
     .flatMap(({ volumes = [] }) => volumes)
     .flatMap((mount) => {
@@ -36,7 +47,8 @@ export async function withCopiedMounts(project: Project, copier: Copier): Promis
   const replaced = new Map<Mount, Mount>();
   for (const [index, root] of roots.entries()) {
     const sharing = mounts.filter(({ source }) => isWithin(source, root));
-    if (!sharing.some(({ mount, source }) => changesHost(mount, source))) continue;
+    const isChanged = sharing.some(({ mount, source }) => changesHost(mount, source));
+    if (!isChanged && !(await copier.isHiddenFromEngine(root))) continue;
     const name = `${project.name}-mount-${index}`;
     const below = (source: string): string => path.relative(root, source).replaceAll(path.sep, '/');
     const subpaths = sharing.map(({ source }) => below(source)).filter(Boolean);
@@ -55,6 +67,33 @@ export async function withCopiedMounts(project: Project, copier: Copier): Promis
     };
   });
   return { ...project, services, volumes: Object.fromEntries(volumes) };
+}
+
+/** Turns the secrets or configs that the engine cannot see into read-only host mounts, which are then copied. */
+async function mountHiddenFiles(
+  project: Project,
+  kind: 'secrets' | 'configs',
+  copier: Copier,
+): Promise<Project> {
+  const hiddenFiles = new Map<string, string>();
+  for (const [name, { file }] of Object.entries(project[kind] ?? {}))
+    if (file !== undefined && (await copier.isHiddenFromEngine(resolveLinks(file.replaceAll('$$', '$')))))
+      hiddenFiles.set(name, file);
+
+  const services = mapValues(project.services, (service) => {
+    const { hidden = [], visible = [] } = Object.groupBy(service[kind] ?? [], ({ source }) =>
+      hiddenFiles.has(source) ? 'hidden' : 'visible',
+    );
+    if (hidden.length === 0) return service;
+    const mounts = hidden.map(({ source, target = source }) => ({
+      type: 'bind',
+      source: hiddenFiles.get(source),
+      target: path.posix.resolve(DEFAULT_DIRECTORIES[kind], target),
+      read_only: true,
+    }));
+    return { ...service, [kind]: visible, volumes: [...(service.volumes ?? []), ...mounts] };
+  });
+  return { ...project, services };
 }
 
 function hostPathOf({ type, source = '', volume }: Mount, project: Project): string | null {

@@ -25,8 +25,8 @@ type TargetModules = NodeModules & {
 /** The engine's default. */
 const HEALTH_TIMEOUT_MS = 30_000;
 /** `date` must see what the node's programs see, so each of them must have loaded the library. */
-const TIME = `for p in /proc/[0-9]*; do grep -qs 'docker-init\\|tini\\|dumb-init' $p/comm || ! grep -qs . $p/maps ||
-  grep -qs faketime $p/maps || ! [ -e $p/maps ] || exit 1; done; date +%s%3N`;
+const TIME = `for p in /proc/[0-9]*; do grep -qs 'docker-init\\|podman-init\\|tini\\|dumb-init' $p/comm ||
+  ! grep -qs . $p/maps || grep -qs faketime $p/maps || ! [ -e $p/maps ] || exit 1; done; date +%s%3N`;
 /** A command takes this long on a busy machine. */
 const TIME_ERROR_MS = 1_000;
 

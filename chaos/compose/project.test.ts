@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
@@ -208,7 +208,7 @@ describe('the copy of a project', () => {
 });
 
 describe('the host mounts of the copy', () => {
-  const copier = { group: '0', copy: async () => '.' };
+  const copier = { group: '0', copy: async () => '.', isHiddenFromEngine: async () => false };
   const binding = (...mounts: object[]): Project =>
     projectOf({ web: { volumes: mounts.map((mount) => ({ type: 'bind', ...mount })) } });
 
@@ -216,6 +216,44 @@ describe('the host mounts of the copy', () => {
     const project = binding({ source: os.tmpdir(), read_only: true }, { source: '/dev/null' });
     expect(await withCopiedMounts(project, copier)).toEqual(project);
   });
+
+  needs(POSIX_PATHS).it(
+    'are copied if the engine cannot see them, and so are secrets and configs',
+    async () => {
+      const copied: string[] = [];
+      const remoteCopier = {
+        group: null,
+        isHiddenFromEngine: async (source: string) => !source.endsWith('shared'),
+        copy: async (source: string) => {
+          copied.push(source);
+          return 'file';
+        },
+      };
+      const program = realpathSync(process.execPath);
+      const web = {
+        volumes: [{ type: 'bind', source: program, target: '/program', read_only: true }],
+        secrets: [{ source: 'key' }, { source: 'shared' }],
+        configs: [{ source: 'site', target: '/etc/site.conf' }],
+      };
+      const files = {
+        secrets: { key: { file: '/srv/key' }, shared: { file: '/srv/shared' } },
+        configs: { site: { file: '/srv/site' } },
+      };
+
+      const { services } = await withCopiedMounts(projectOf({ web }, files), remoteCopier);
+
+      expect(copied).toEqual([program, '/srv/key', '/srv/site']);
+      expect(services['web']).toMatchObject({
+        secrets: [{ source: 'shared' }],
+        configs: [],
+        volumes: ['/program', '/run/secrets/key', '/etc/site.conf'].map((target) => ({
+          type: 'volume',
+          target,
+          read_only: true,
+        })),
+      });
+    },
+  );
 
   it('share a volume only if one contains the other', async () => {
     const project = binding({ source: '/srv/db/$$a' }, { source: '/srv/db/' }, { source: '/srv/db2' });

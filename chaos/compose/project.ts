@@ -28,6 +28,10 @@ const Shared = z
 
 const Files = z.record(z.string(), z.looseObject({ file: z.string().optional() })).optional();
 
+const FileReferences = z
+  .array(z.looseObject({ source: z.string(), target: z.string().optional() }))
+  .optional();
+
 const ComposeService = z.looseObject({
   image: z.string().optional(),
   build: z.looseObject({ context: z.string().optional(), dockerfile: z.string().optional() }).optional(),
@@ -54,6 +58,8 @@ const ComposeService = z.looseObject({
     )
     .optional(),
   group_add: z.array(z.union([z.string(), z.number()])).optional(),
+  secrets: FileReferences,
+  configs: FileReferences,
   volumes_from: z.array(z.string()).optional(),
   volumes: z
     .array(

@@ -46,6 +46,7 @@ type NetworkCapability = (typeof NETWORK_CAPABILITIES)[number];
 type NodeCapability =
   | 'exec'
   | 'crash'
+  | 'freeze'
   | 'clock'
   | 'disk'
   | 'changeState'

@@ -31,12 +31,15 @@ export const freeze: FaultKind<SpecOf<typeof fields>> = {
     signal: { nodes: [first], how: 'sigstop' },
     'control group': { nodes: [first], how: 'cgroup' },
   }),
-  whyNot: ({ how }, { nodes: [node] }) => {
-    if (node === undefined) return null;
-    if (node.freezeMethods.length === 0)
-      return 'this system cannot freeze processes; run the nodes in containers';
-    if (how === undefined || node.freezeMethods.includes(how)) return null;
-    return `these nodes can be frozen only by ${node.freezeMethods.join(' or ')}`;
+  whyNot: ({ how, nodes: names }, cluster) => {
+    const methods = cluster.nodes[0]?.freezeMethods;
+    if (methods === undefined || (how === undefined ? methods.length > 0 : methods.includes(how)))
+      return null;
+
+    const withoutFreezer = how === 'sigstop' ? null : (cluster.lacks?.('freeze', names) ?? null);
+    if (withoutFreezer !== null) return withoutFreezer;
+    if (methods.length === 0) return 'this system cannot freeze processes; run the nodes in containers';
+    return `these nodes can be frozen only by ${methods.join(' or ')}`;
   },
   make: (spec, cluster) =>
     onProcesses(spec.nodes, cluster, stepsOf(spec.how ?? cluster.nodes[0]?.freezeMethods[0])),

@@ -74,7 +74,7 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
   const become = (next: string) => async () => void (state = next);
   const node = {
     name: 'a',
-    freezeMethods: [],
+    freezeMethods: ['sigstop'],
     onState,
     changeState: (change: StateChange) => changeFiles({ onState }, change),
     status: async () => ({ state }),

@@ -61,6 +61,7 @@ function changing(name: StateChange, { label, base, means, proof, holds }: Chang
     destroysState: base === kill,
     docs: { does: `As \`${base.name}\`, and ${means}.`, proof },
     examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+    whyNot: (spec, cluster) => base.whyNot?.(spec, cluster) ?? null,
     make: (spec, cluster) => {
       const affected = cluster.nodes.filter((node) => spec.nodes.includes(node.name));
       return onTopOf(base.make(spec, cluster), {

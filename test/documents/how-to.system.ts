@@ -1,7 +1,7 @@
 /**
  * A reader follows the node's how-to guides on one cluster, each in a new shell. The tests are the steps of one story.
  * After each guide, five members must have the data and every protection so far. It uses the ports of the guides:
- * 8000 to 8019, 9000, 9090 and 9093.
+ * 8000, 9000, 9090 and 9093.
  */
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

@@ -1,12 +1,13 @@
 /**
  * Every variant of every fault takes effect and heals, in both real backends, while
- * clients write. `heal` throws unless both are proven. What the doctor calls unsupported here is skipped.
+ * clients write. `heal` throws unless both are proven. What this engine does not support is skipped.
  */
 import { Lab } from 'aethel-chaos';
 import { lattice } from 'aethel-chaos/lattice';
 import { connectEngine, removeRun } from '../../chaos/backends/docker/engine.ts';
 import { ensureFaultsImage } from '../../chaos/backends/docker/image.ts';
-import { diagnoseContainers } from '../../chaos/backends/docker/diagnosis.ts';
+import { Disks } from '../../chaos/backends/docker/disks.ts';
+import { detectEngineFeatures } from '../../chaos/backends/docker/engine-features.ts';
 import { examplesOf } from '../../chaos/core/fault-kind.ts';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
@@ -20,13 +21,17 @@ const NEEDS_CONTAINERS =
 
 const [engine, runId] = [await connectEngine(), `doctor-${process.pid}`];
 await ensureFaultsImage(engine, console.log, undefined);
-const whyNotHere = await diagnoseContainers(engine, runId);
+const disks = new Disks(engine, runId);
+await disks.create();
+const missing = { ...(await detectEngineFeatures(engine, runId)).missing, disk: disks.lack };
 await removeRun(engine, runId, null);
 
 describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
   const examples = EXAMPLES.filter(({ name }) => backend === 'containers' || !NEEDS_CONTAINERS.test(name));
-  const reasonOf = ({ kind }: FaultSpec): string | null =>
-    backend === 'containers' ? whyNotHere(LATTICE_FAULTS.find(({ name }) => name === kind) ?? {}) : null;
+  const reasonOf = ({ kind }: FaultSpec): string | null => {
+    const capability = LATTICE_FAULTS.find(({ name }) => name === kind)?.needs;
+    return backend === 'containers' && capability !== undefined ? (missing[capability] ?? null) : null;
+  };
   const builder = Lab.compose('docker-compose.yml')
     .use(lattice)
     .scale('node', 3)

@@ -3,6 +3,7 @@
  * the project. A side container per container shares its network namespace, for faults and probes. The engine's events
  * report starts and exits that the lab did not cause.
  */
+import assert from 'node:assert/strict';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ContainerRuntimeClient, DockerComposeEnvironment, WaitStrategy } from 'testcontainers';
@@ -12,8 +13,11 @@ import { BadFileError } from '../../core/util/files.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 import { Reaper } from '../reaper.ts';
 import { compose, composeError, writeComposeFile } from './compose.ts';
+import type { ComposeProject } from './compose.ts';
 import { Disks } from './disks.ts';
 import { NUMBER_LABEL, PROJECT_LABEL, removeRun, SERVICE_LABEL } from './engine.ts';
+import { detectEngineFeatures } from './engine-features.ts';
+import type { EngineFeatures } from './engine-features.ts';
 import { watchContainers } from './events.ts';
 import { NetworkRules } from './network-rules.ts';
 import type { NetworkHooks } from './network/network.ts';
@@ -34,7 +38,7 @@ export interface UpOptions {
   /** compose files that run as they are */
   readonly files: readonly string[];
   /** a further compose file, as JSON; it must give everything the run's labels */
-  readonly override: object;
+  readonly override: ComposeProject;
   /** for the variables in the files */
   readonly env: Readonly<Record<string, string>>;
   /** replicas by service, as `--scale` */
@@ -72,6 +76,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   /** The project's other containers. A cut must reach them too. */
   #unlisted: readonly ContainerNode[] = [];
   #replicas: readonly Replica[] = [];
+  #features: EngineFeatures | undefined;
   #reaper: Reaper | null = null;
   #unwatch: (() => void) | undefined;
   #isAdopted = false;
@@ -86,6 +91,11 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
 
   get nodes(): readonly Node[] {
     return this.members;
+  }
+
+  get features(): EngineFeatures {
+    assert(this.#features !== undefined, 'the cluster has not been started');
+    return this.#features;
   }
 
   /** The names of the images that the nodes started with. */
@@ -103,7 +113,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   lacks(capability: Capability, _names?: readonly string[]): string | null {
-    return capability === 'disk' ? this.disks.lack : null;
+    return capability === 'disk' ? this.disks.lack : (this.features.missing[capability] ?? null);
   }
 
   refuseOtherDiskUsers(names: readonly string[]): Promise<void> {
@@ -134,9 +144,11 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
     const { scale = {}, builds = false, first, waitFor, signal } = options;
     const hasRyuk = await registerWithRyuk(this.engine, this.runId);
     this.#reaper = Reaper.over('containers', this.runId);
-    const override = writeComposeFile(options.override);
+    this.#features = await detectEngineFeatures(this.engine, this.runId);
+    // Tunnels replace ports that are not local. If the engine reported such a port late, testcontainers would give up.
+    const override = writeComposeFile(options.override, { publishesTcp: this.#features.hasLocalPorts });
     try {
-      const files = [...options.files, override.file];
+      const files = [...options.files, ...override.files];
       // With the user's COMPOSE_PROJECT_NAME, compose would replace the user's project.
       const env = { ...options.env, ...override.env, COMPOSE_PROJECT_NAME: this.project };
       const args = ['-p', this.project, ...files.flatMap((file) => ['-f', file])];
@@ -180,6 +192,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
    */
   protected async adopt(containers?: Readonly<Record<string, readonly string[]>>): Promise<void> {
     this.#reaper = Reaper.over('containers', this.runId);
+    this.#features = await detectEngineFeatures(this.engine, this.runId);
     if (containers === undefined) await this.#find({ hasUnlisted: false });
     else {
       const found = Object.entries(containers).flatMap(([serviceName, ids]) =>
@@ -224,14 +237,19 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   async #find({ hasUnlisted }: { readonly hasUnlisted: boolean }): Promise<void> {
-    const found = (await this.#list(hasUnlisted))
-      .map(({ Id, Image, Labels, HostConfig }) => ({
+    // Podman's list of containers lacks their network mode.
+    const listed = await this.#list(hasUnlisted);
+    const inspections = await Promise.all(
+      listed.map(({ Id }) => this.engine.container.getById(Id).inspect()),
+    );
+    const found = inspections
+      .map(({ Id, Config, HostConfig: { NetworkMode = '' } }) => ({
         id: Id,
-        serviceName: Labels[SERVICE_LABEL] ?? '',
-        number: Number(Labels[NUMBER_LABEL]),
-        image: Image,
-        joined: /^container:(.*)/.exec(HostConfig.NetworkMode)?.[1],
-        hasNetwork: !/^(none$|container:)/.test(HostConfig.NetworkMode),
+        serviceName: Config.Labels[SERVICE_LABEL] ?? '',
+        number: Number(Config.Labels[NUMBER_LABEL]),
+        image: Config.Image,
+        joined: /^container:(.*)/.exec(NetworkMode)?.[1],
+        hasNetwork: !/^(none$|container:)/.test(NetworkMode),
       }))
       .toSorted((a, b) => a.number - b.number);
     this.#replicas = found;

@@ -37,9 +37,21 @@ export function composeError(output: string): BadFileError {
   return new BadFileError(`docker compose: ${output.trim().split('\n').slice(-LINES_KEPT).join('\n')}`);
 }
 
+/** A compose file as JSON, as far as this module reads it. */
+export interface ComposeProject {
+  readonly services: Readonly<
+    Record<string, { readonly labels?: unknown; readonly ports?: readonly PublishedPort[] | undefined }>
+  >;
+}
+
+interface PublishedPort {
+  readonly protocol?: string | undefined;
+}
+
 export interface ComposeFile extends Disposable {
-  readonly file: string;
-  /** compose needs these variables to read the file */
+  /** in the order in which compose must read them */
+  readonly files: readonly string[];
+  /** compose needs these variables to read the files */
   readonly env: Readonly<Record<string, string>>;
 }
 
@@ -48,8 +60,9 @@ export interface ComposeFile extends Disposable {
  * place of each text, and the texts travel in compose's environment.
  *
  * @param project as `docker compose config` prints it: a dollar sign is doubled
+ * @param publishesTcp if false, the services publish only the UDP ports of `project`, whatever earlier files say
  */
-export function writeComposeFile(project: object): ComposeFile {
+export function writeComposeFile(project: ComposeProject, { publishesTcp = true } = {}): ComposeFile {
   const values: string[] = [];
   const json = JSON.stringify(project, (_key, value: unknown) =>
     typeof value === 'string' ? `\${LAB_TEXT_${values.push(value.replaceAll('$$', '$')) - 1}}` : value,
@@ -57,9 +70,20 @@ export function writeComposeFile(project: object): ComposeFile {
   const directory = makeScratchDirectory('compose');
   const file = path.join(directory, 'compose.json');
   writeFileSync(file, json);
+  const portsFile = path.join(directory, 'ports.yml');
+  if (!publishesTcp) writeFileSync(portsFile, renderUdpPortsOnly(project));
   return {
-    file,
+    files: publishesTcp ? [file] : [file, portsFile],
     env: Object.fromEntries(values.map((value, i) => [`LAB_TEXT_${i}`, value])),
     [Symbol.dispose]: () => removeLabDirectory(directory),
   };
+}
+
+/** Compose merges the ports of its files. Only the YAML tag `!override` removes some, and JSON has no tags. */
+function renderUdpPortsOnly({ services }: ComposeProject): string {
+  const lines = Object.entries(services).map(([name, { ports = [] }]) => {
+    const udpPorts = ports.filter(({ protocol }) => protocol === 'udp');
+    return `  ${JSON.stringify(name)}: { ports: !override ${JSON.stringify(udpPorts)} }\n`;
+  });
+  return `services:\n${lines.join('')}`;
 }

@@ -7,6 +7,7 @@ import { errorMessage } from '../../core/util/error-message.ts';
 import { FaultError } from '../../core/fault.ts';
 import { Disk } from '../disk.ts';
 import type { Bash } from '../disk.ts';
+import { REMEDIES } from './engine-features.ts';
 import { labelsOf } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
@@ -45,8 +46,8 @@ export class Disks {
       this.#byVolume.set(volume, await this.#make(volume, from));
       return volume;
     } catch (error) {
-      const reason = errorMessage(error).trim();
-      this.lack = `disk faults need an engine that allows privileged containers and has loop devices (${reason})`;
+      const [reason] = errorMessage(error).trim().split('\n');
+      this.lack = `the engine cannot create a disk (${reason}); ${REMEDIES.disk}`;
       return null;
     }
   }

@@ -19,18 +19,27 @@ type Env = Readonly<Record<string, string | undefined>>;
 
 const EXAMPLES = 'like unix:///var/run/docker.sock or tcp://192.0.2.1:2375';
 const UNSET = 'correct DOCKER_HOST, or unset it to use the engine of this machine';
+const OTHER_CONTEXT = 'start that engine, or select another one with `docker context use`';
 const PROCESSES = inCheckout(', or use --cluster processes');
 const ANSWER_MS = 5_000;
 
-/** @returns null if `DOCKER_HOST` is unset, or if an engine answers there */
-export async function troubleWithDockerHost(env: Env): Promise<EngineTrouble | null> {
+/**
+ * @param context the Docker context from which `DOCKER_HOST` was taken, if the user has not set that variable
+ * @returns null if `DOCKER_HOST` is unset, or if an engine answers there
+ */
+export async function troubleWithDockerHost(
+  env: Env,
+  context?: string | null,
+): Promise<EngineTrouble | null> {
   const address = env['DOCKER_HOST'];
   if (address === undefined || address.trim() === '') return null;
-  const place = placeOf(address);
+  const origin = context ? `the engine of the Docker context ${context}` : 'DOCKER_HOST';
+  const place = placeOf(address, origin);
   if ('what' in place) return place;
   const trouble = await troubleAt(place.options, place.shown, env);
   if (trouble === null) return null;
-  return { what: `DOCKER_HOST is ${place.shown}: ${trouble.what}`, wayOut: trouble.wayOut ?? UNSET };
+  const wayOut = context ? OTHER_CONTEXT : (trouble.wayOut ?? UNSET);
+  return { what: `${origin} is ${place.shown}: ${trouble.what}`, wayOut };
 }
 
 /** Explains why no engine was found when `DOCKER_HOST` is unset. */
@@ -52,25 +61,28 @@ export async function troubleHere(env: Env): Promise<EngineTrouble> {
 type Place = Pick<RequestOptions, 'socketPath' | 'host' | 'port'>;
 
 /** Parses an address, or says what is wrong with it. Messages never include its password. */
-function placeOf(address: string): { readonly options: Place; readonly shown: string } | EngineTrouble {
+function placeOf(
+  address: string,
+  origin: string,
+): { readonly options: Place; readonly shown: string } | EngineTrouble {
   const url = URL.parse(address);
   const shown = address.includes('@') ? 'an address with a user' : JSON.stringify(address.slice(0, 200));
   if (url === null || !/^\w+:\/\//.test(address))
-    return { what: `DOCKER_HOST is ${shown}, which is not an address ${EXAMPLES}`, wayOut: UNSET };
+    return { what: `${origin} is ${shown}, which is not an address ${EXAMPLES}`, wayOut: UNSET };
   switch (url.protocol) {
     case 'unix:':
     case 'npipe:':
       if (url.pathname.length < 2)
-        return { what: `DOCKER_HOST is ${shown}, which names no socket`, wayOut: UNSET };
+        return { what: `${origin} is ${shown}, which names no socket`, wayOut: UNSET };
       return { options: { socketPath: url.pathname }, shown };
     case 'tcp:':
     case 'http:':
     case 'https:':
-      if (url.hostname === '') return { what: `DOCKER_HOST is ${shown}, which names no host`, wayOut: UNSET };
+      if (url.hostname === '') return { what: `${origin} is ${shown}, which names no host`, wayOut: UNSET };
       return { options: { host: url.hostname.replace(/^\[|\]$/g, ''), port: url.port || 2375 }, shown };
     default:
       return {
-        what: `DOCKER_HOST is ${shown}, and the lab cannot reach an engine by ${url.protocol}//`,
+        what: `${origin} is ${shown}, and the lab cannot reach an engine by ${url.protocol}//`,
         wayOut: `use an address ${EXAMPLES}`,
       };
   }

@@ -1,5 +1,6 @@
 /** What the lab needs from Docker beyond testcontainers: finding and removing its own resources by their labels. */
 import type { ContainerRuntimeClient } from 'testcontainers';
+import { findSelectedEngine } from './docker-context.ts';
 import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
 import { BackendUnavailableError } from '../../core/cluster.ts';
@@ -18,6 +19,9 @@ export const PROJECT_LABEL = 'com.docker.compose.project';
 export const SERVICE_LABEL = 'com.docker.compose.service';
 export const NUMBER_LABEL = 'com.docker.compose.container-number';
 
+/** Testcontainers has one engine for the life of a process, so its components are requested once. */
+let engineComponents: readonly { readonly Name: string }[] | undefined;
+
 export function labelsOf(runId: string): Record<string, string> {
   return {
     [RUN_LABEL]: runId,
@@ -27,21 +31,68 @@ export function labelsOf(runId: string): Record<string, string> {
   };
 }
 
-/** @throws BackendUnavailableError with the reason and a remedy, if no engine answers */
+/**
+ * Connects to the engine that the `docker` command uses. Afterwards DOCKER_HOST names that engine in the environment of
+ * this process, so that Compose and the lab's child processes cannot end up on another one.
+ *
+ * @throws BackendUnavailableError with the reason and a remedy, if that engine does not respond
+ */
 export async function connectEngine(): Promise<ContainerRuntimeClient> {
-  const trouble = await troubleWithDockerHost(process.env);
+  const selected = await findSelectedEngine(process.env);
+  const trouble = await troubleWithDockerHost({ ...process.env, ...selected?.variables }, selected?.context);
   if (trouble !== null) throw unavailable(trouble);
+  Object.assign(process.env, selected?.variables);
+
   // Loaded only here: the process cluster works without it, and it takes half a second.
   const { getContainerRuntimeClient } = await import('testcontainers');
-  try {
-    return await getContainerRuntimeClient();
-  } catch {
+  const engine = await getContainerRuntimeClient().catch(async () => {
     throw unavailable(await troubleHere(process.env));
-  }
+  });
+
+  const address = getEngineAddress(engine);
+  if (selected !== null && !isSameAddress(address, selected.variables.DOCKER_HOST))
+    throw new BackendUnavailableError(
+      `testcontainers uses the engine at ${address}, but docker uses another one`,
+      'remove tc.host from ~/.testcontainers.properties; DEBUG=testcontainers* shows any other reason',
+    );
+  if (selected === null) process.env['DOCKER_HOST'] = address;
+  // Podman has no BuildKit. The docker command would start one in a container, which cannot see Podman's images.
+  if (await isPodman(engine)) process.env['DOCKER_BUILDKIT'] = '0';
+  return engine;
+}
+
+/** @returns the address at which testcontainers has found the engine, in the form of DOCKER_HOST */
+function getEngineAddress(engine: ContainerRuntimeClient): string {
+  const { socketPath, host, port } = engine.container.dockerode.modem as {
+    readonly socketPath?: string;
+    readonly host?: string;
+    readonly port?: string;
+  };
+  if (host) return port ? `tcp://${host}:${port}` : `tcp://${host}`;
+  return `${process.platform === 'win32' ? 'npipe' : 'unix'}://${socketPath}`;
+}
+
+function isSameAddress(first: string, second: string): boolean {
+  const getPlace = (address: string): string => {
+    const url = new URL(address.replace(/^https?:/, 'tcp:'));
+    return url.host || url.pathname.replace('//.\\pipe\\', '//pipe/');
+  };
+  return getPlace(first) === getPlace(second);
 }
 
 function unavailable({ what, wayOut }: EngineTrouble): BackendUnavailableError {
   return new BackendUnavailableError(what, wayOut);
+}
+
+/** @returns a text such as `Docker 26.1.5, kernel 6.12.0` */
+export async function describeEngineVersion(engine: ContainerRuntimeClient): Promise<string> {
+  const { Version, KernelVersion } = await engine.container.dockerode.version();
+  return `${(await isPodman(engine)) ? 'Podman' : 'Docker'} ${Version}, kernel ${KernelVersion}`;
+}
+
+export async function isPodman(engine: ContainerRuntimeClient): Promise<boolean> {
+  engineComponents ??= (await engine.container.dockerode.version()).Components ?? [];
+  return engineComponents.some(({ Name }) => Name === 'Podman Engine');
 }
 
 export type Container = ReturnType<ContainerRuntimeClient['container']['getById']>;
@@ -133,17 +184,19 @@ export async function removeLabelled(
 ): Promise<void> {
   const { dockerode } = engine.container;
   const containers = things.filter((thing) => thing.kind === 'container');
-  const remove = ({ id }: Labelled): Promise<unknown> =>
-    dockerode.getContainer(id).remove({ force: true, v: true });
-  const first = await Promise.allSettled(containers.map(remove));
-  // Podman cannot remove a container while its side container exists. If the network went first, its NAT rules would
-  // stay.
-  await Promise.allSettled(containers.filter((_, i) => first[i]?.status === 'rejected').map(remove));
+  await Promise.allSettled(containers.map(({ id }) => removeContainer(dockerode.getContainer(id))));
   // A network or a volume can be removed only after everything that uses it has gone.
   const networks = things.filter((thing) => thing.kind === 'network');
   await Promise.allSettled(networks.map(({ id }) => dockerode.getNetwork(id).remove()));
   const volumes = things.filter((thing) => thing.kind === 'volume');
   await Promise.allSettled(volumes.map(({ id }) => dockerode.getVolume(id).remove()));
+}
+
+/** Removes it at once, with its anonymous volumes. */
+export async function removeContainer(container: Container): Promise<void> {
+  // For a forced removal, Podman first waits ten seconds for SIGTERM to end the container.
+  await container.kill().catch(() => undefined);
+  await container.remove({ force: true, v: true });
 }
 
 /** How often leftovers are looked for again: a container whose creation was under way appears late. */

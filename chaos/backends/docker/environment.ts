@@ -4,7 +4,7 @@ import os from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { IS_PACKAGED } from '../../core/util/program.ts';
-import { connectEngine } from './engine.ts';
+import { connectEngine, describeEngineVersion } from './engine.ts';
 import { FAULTS_IMAGE, inspectImage, SOURCE_LABEL } from './image.ts';
 import type { LabBackend } from '../../core/cluster.ts';
 import type { Environment } from '../../core/run/results.ts';
@@ -40,14 +40,14 @@ const NO_ENGINE: Pick<Environment, 'engine' | 'images'> = { engine: null, images
 
 async function describeEngine(images: readonly string[]): Promise<Pick<Environment, 'engine' | 'images'>> {
   const engine = await connectEngine();
-  const { Version, KernelVersion } = await engine.container.dockerode.version();
+  const version = await describeEngineVersion(engine);
   const found = await Promise.all(
     [...images, FAULTS_IMAGE]
       .slice(0, 20)
       .map(async (name) => ({ name, image: await inspectImage(engine, name) })),
   );
   return {
-    engine: `Docker ${Version}, kernel ${KernelVersion ?? 'unknown'}`,
+    engine: version,
     images: found.flatMap(({ name, image }) =>
       image === null ? [] : [{ name, id: image.id, source: image.labels[SOURCE_LABEL] ?? '' }],
     ),

@@ -94,7 +94,8 @@ export function buildOnBase(
   signal: AbortSignal | undefined,
 ): Promise<void> {
   const ca = process.env['NODE_EXTRA_CA_CERTS'];
-  const secrets = ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
+  const canPassSecrets = process.env['DOCKER_BUILDKIT'] !== '0';
+  const secrets = canPassSecrets && ca !== undefined && existsSync(ca) ? ['--secret', `id=ca,src=${ca}`] : [];
   return dockerBuild(['--build-arg', `BASE_IMAGE=${base.name}`, ...secrets, ...args], signal);
 }
 
@@ -139,7 +140,8 @@ function filesOf(context: string, name: string): readonly string[] {
 
 async function dockerBuild(args: readonly string[], signal: AbortSignal | undefined): Promise<void> {
   const lines: string[] = [];
-  const child = spawn('docker', ['build', '--progress', 'plain', ...args], {
+  const child = spawn('docker', ['build', ...args], {
+    env: process.env,
     stdio: ['ignore', 'pipe', 'pipe'],
     ...(signal === undefined ? {} : { signal }),
   });

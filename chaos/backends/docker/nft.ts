@@ -65,8 +65,10 @@ export interface Listing {
   readonly chains: ReadonlyMap<string, readonly (Counted | null)[]>;
 }
 
-/** Docker's resolver, in every container on a network of its own. */
-const RESOLVER = '127.0.0.11';
+/** The address of a container's resolver depends on the engine, so its responses are recognised by this port. */
+const DNS_PORT = 53;
+/** `meta random` is a number below this one. Unlike `numgen`, it needs no module that a small kernel may lack. */
+const RANDOM_RANGE = 2 ** 32;
 /** A set holds addresses of one family. */
 const FAMILIES = [
   { version: 4, ip: 'ip', suffix: '' },
@@ -131,7 +133,7 @@ function renderBlock(block: Block): string {
     case 'loss':
       return `${renderPairs(block.pairs)}${renderChain(block.pairs, 'lossy')}  chain lossy {
     counter
-    numgen random mod 100 < ${whole(block.percent, 99)} counter drop
+    meta random < ${Math.round((whole(block.percent, 99) / 100) * RANDOM_RANGE)} counter drop
   }
 `;
     case 'proxy':
@@ -139,7 +141,7 @@ function renderBlock(block: Block): string {
     case 'dns':
       return `  chain input {
     type filter hook input priority -10; policy accept;
-    meta l4proto @lease ip saddr ${RESOLVER} counter drop
+    meta l4proto @lease th sport ${DNS_PORT} counter drop
   }
 `;
   }

@@ -28,12 +28,16 @@ import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
 import { parseProcStat } from '../proc-stat.ts';
 import type { ProcStat } from '../proc-stat.ts';
+import { Tunnel } from '../proxy/tunnel.ts';
 import { changeFiles } from '../state.ts';
+import { runBeside } from './beside.ts';
 import { cloneContainer } from './clone.ts';
 import type { Changes } from './clone.ts';
 import { demultiplexed, executeIn, labelsOf, runOnce } from './engine.ts';
 import type { Container, Inspection } from './engine.ts';
+import type { EngineFeatures } from './engine-features.ts';
 import { FAULTS_IMAGE } from './image.ts';
+import { portsAt } from './network-rules.ts';
 import type { NetworkRules, RuledNode } from './network-rules.ts';
 import { Sidecar } from './sidecar.ts';
 import { syscallsOf } from './strace.ts';
@@ -42,6 +46,7 @@ export interface NodeModules {
   readonly engine: ContainerRuntimeClient;
   readonly runId: string;
   readonly rules: NetworkRules;
+  readonly features: EngineFeatures;
 }
 
 export interface NodeOptions {
@@ -87,6 +92,8 @@ export class ContainerNode implements RuledNode, ClusterNode {
   /** of the process that runs now; null: none */
   #info: Inspection | null = null;
   #sidecar: Sidecar | null = null;
+  /** leads to the TCP ports that the engine has not published on the lab's loopback */
+  #tunnel: Tunnel | null = null;
   #state: NodeState = 'stopped';
   #frozenBy: FreezeHow = 'cgroup';
   #launchedAt = 0;
@@ -171,7 +178,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
   /** SIGSTOP needs a shell and an init process in the container. */
   get freezeMethods(): readonly FreezeHow[] {
-    return ['cgroup'];
+    return this.#canPause ? ['cgroup'] : [];
   }
 
   /** The role of the port that clients use. */
@@ -183,12 +190,10 @@ export class ContainerNode implements RuledNode, ClusterNode {
     const port = Object.hasOwn(this.ports, role) ? this.ports[role] : undefined;
     if (port === undefined) throw new RangeError(`${this.name} has no port ${role}`);
     const owner = this.networkOwner;
-    const { Ports } = owner.#whileRunning(owner.#info).NetworkSettings;
-    const published = Ports[isTcp(port) ? `${port}/tcp` : port]?.[0]?.HostPort;
-    // An internal network publishes nothing.
-    return published === undefined
-      ? { host: this.address, port: numberOf(port) }
-      : { host: '127.0.0.1', port: Number(published) };
+    const info = owner.#whileRunning(owner.#info);
+    const tunnelled = isTcp(port) ? owner.#tunnel?.findEndpoint(port) : undefined;
+    // No tunnel carries UDP. An unpublished UDP port is in reach only if the lab shares the engine's network.
+    return tunnelled ?? findPublishedEndpoint(info, port) ?? { host: this.address, port: numberOf(port) };
   }
 
   inspect(): Promise<Inspection> {
@@ -289,7 +294,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
       this.#restarts = 0;
       // Otherwise it would pass through a cut until its new namespace has the rules.
       const waits = before !== undefined || this.modules.rules.areActive;
-      const isPaused = waits && (await this.#pause().then(() => true, unlessUnchanged));
+      const isPaused = waits && this.#canPause && (await this.#pause().then(() => true, unlessUnchanged));
       await this.#enter(await this.inspect(), launchedAt);
       if (isPaused) {
         await before?.();
@@ -416,7 +421,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   /** Creates and starts nothing from now on. Resolves when nothing is under way. */
   abandon(): Promise<void> {
     this.#isAbandoned = true;
-    return this.#serial.run(async () => undefined);
+    return this.#serial.run(async () => this.#tunnel?.close());
   }
 
   /** What its log says about its end. */
@@ -430,6 +435,10 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
   get #container(): Container {
     return this.modules.engine.container.getById(this.#id);
+  }
+
+  get #canPause(): boolean {
+    return this.modules.features.missing.freeze === undefined;
   }
 
   #whileRunning<T>(part: T | null): T {
@@ -463,15 +472,8 @@ export class ContainerNode implements RuledNode, ClusterNode {
     const { engine, runId } = this.modules;
     const { Pid } = (await this.#catchUp()).State;
     if (Pid < 2) throw new FaultError(`${this.name} does not run`);
-    // If the node has ended since, another process may have its PID.
-    const find = `first=${Pid}; grep -q ${this.#id} /proc/$first/cgroup || exit 1
-pids=$(grep -ls ${this.#id} /proc/[0-9]*/cgroup | cut -d / -f 3 | xargs)`;
-    const isGone = `grep -qs ${this.#id} /proc/$first/cgroup || echo killed`;
-    const capabilities = ['KILL', ...(script.includes('strace') ? ['SYS_PTRACE', 'DAC_READ_SEARCH'] : [])];
-    const whole = `${find}\n(${script})\n${isGone}`;
-    const errand = { runId, image: FAULTS_IMAGE, script: whole, capabilities, seesProcesses: true };
     const life = this.#info?.State.StartedAt;
-    const { code, output } = await runOnce(engine, errand);
+    const { code, output } = await runBeside(engine, runId, { id: this.#id, pid: Pid }, script);
     if (code !== 0) throw new FaultError(`${this.name} is out of reach: ${output}`);
     if (mayEnd && /^killed$/m.test(output))
       await poll(async () => ((await this.status()).life === life ? null : true), RESTART);
@@ -517,11 +519,15 @@ pids=$(grep -ls ${this.#id} /proc/[0-9]*/cgroup | cut -d / -f 3 | xargs)`;
   async #enter(info: Inspection, launchedAt: number): Promise<void> {
     const { engine, runId, rules } = this.modules;
     const name = `${info.Name.slice(1)}-faults`;
+    const sidecar = Promise.withResolvers<Sidecar>();
+    this.#tunnel = await this.#openTunnel(info, sidecar.promise);
     [this.#info, this.#launchedAt] = [info, launchedAt];
     try {
-      this.#sidecar = await Sidecar.start(this.name, name, info.Id, labelsOf(runId));
+      sidecar.resolve(Sidecar.start(this.name, name, info, labelsOf(runId)));
+      this.#sidecar = await sidecar.promise;
     } catch (error) {
       this.#info = null;
+      this.#tunnel.close();
       const { State, RestartCount } = await this.inspect();
       if (isRunning(State) && State.StartedAt === info.State.StartedAt) throw error;
       // It ended at once, for example because it cannot read its data. That is a finding, not a failure of the lab.
@@ -538,14 +544,39 @@ pids=$(grep -ls ${this.#id} /proc/[0-9]*/cgroup | cut -d / -f 3 | xargs)`;
     await rules.reassert(this.name, launchedAt);
   }
 
+  /**
+   * Forwards the ports that the lab cannot reach directly. Even a local engine may report a port late, and it publishes
+   * none of an internal network.
+   * @param sidecar connections that arrive before it has started wait for it
+   */
+  async #openTunnel(info: Inspection, sidecar: Promise<Sidecar>): Promise<Tunnel> {
+    const tunnel = new Tunnel(async () => (await sidecar).startTunnelServer());
+    // A server may treat the loopback differently from the address that its real clients use.
+    const networks = Object.values(info.NetworkSettings.Networks ?? {});
+    const host = networks.find(({ IPAddress }) => IPAddress)?.IPAddress ?? '127.0.0.1';
+    const ports = this.networkOwner === this ? portsAt(this).map(([, port]) => port) : [];
+
+    for (const port of new Set(ports.filter(isTcp))) {
+      const isLocal = this.modules.features.hasLocalPorts && findPublishedEndpoint(info, port) !== undefined;
+      if (!isLocal) await tunnel.forward({ host, port });
+    }
+    return tunnel;
+  }
+
   /** The side container keeps the old namespace alive, so the rules' counters can be read one last time. */
   async #leave(): Promise<void> {
     const sidecar = this.#sidecar;
     [this.#info, this.#sidecar, this.#state] = [null, null, 'stopped'];
     if (sidecar === null) return;
     await this.modules.rules.keepProof(this, sidecar);
+    this.#tunnel?.close();
     await sidecar.remove();
   }
+}
+
+function findPublishedEndpoint({ NetworkSettings }: Inspection, port: Port): Endpoint | undefined {
+  const published = NetworkSettings.Ports[isTcp(port) ? `${port}/tcp` : port]?.[0]?.HostPort;
+  return published ? { host: '127.0.0.1', port: Number(published) } : undefined;
 }
 
 /** The engine also calls a container running while it waits to restart it. */
@@ -554,7 +585,9 @@ function isRunning({ Running, Restarting }: Inspection['State']): boolean {
 }
 
 /** The engine refuses to start a container that runs, and to end or pause one that does not. */
-function unlessUnchanged(error: { readonly statusCode?: number }): false {
+function unlessUnchanged(error: Error & { readonly statusCode?: number }): false {
   if (error.statusCode === 304 || error.statusCode === 409) return false;
+  // Podman reports some of these refusals as errors of the server.
+  if (error.message.includes('container state improper')) return false;
   throw error;
 }

@@ -5,10 +5,13 @@
 import { readFileSync } from 'node:fs';
 import type { GenericContainer, StartedTestContainer } from 'testcontainers';
 import type { Endpoint } from '../../core/cluster.ts';
+import { isPodman } from './engine.ts';
+import type { Inspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { Reach } from '../matrix.ts';
 import { NODE_FLAGS, programFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
+import { getTunnelServerArguments } from '../proxy/tunnel.ts';
 import { parseTable, renderRemoval } from './nft.ts';
 import type { Listing } from './nft.ts';
 import { attach, Shell, ShellPool } from './shell.ts';
@@ -46,14 +49,21 @@ export class Sidecar {
   static async start(
     node: string,
     name: string,
-    containerId: string,
+    { Id, NetworkSettings, ResolvConfPath }: Inspection,
     labels: Readonly<Record<string, string>>,
   ): Promise<Sidecar> {
-    const container = await (
-      await faultsContainer()
-    )
+    const { getContainerRuntimeClient } = await import('testcontainers');
+    const builder = await faultsContainer();
+    if (await isPodman(await getContainerRuntimeClient())) {
+      // Podman refuses to join a container that is paused, but it can join the same namespace by its path.
+      builder.withNetworkMode(`ns:${NetworkSettings.SandboxKey}`);
+      builder.withBindMounts([{ source: ResolvConfPath, target: '/etc/resolv.conf', mode: 'ro' }]);
+    } else {
+      builder.withNetworkMode(`container:${Id}`);
+    }
+
+    const container = await builder
       .withName(name)
-      .withNetworkMode(`container:${containerId}`)
       .withDroppedCapabilities('ALL')
       // The last two are for tcpdump, which sets its groups even if it stays root.
       .withAddedCapabilities('NET_ADMIN', 'NET_RAW', 'SETGID')
@@ -105,6 +115,11 @@ export class Sidecar {
       ]);
       return new RemoteProxy(input, output);
     })());
+  }
+
+  /** Starts the far end of a `Tunnel` in this namespace. */
+  startTunnelServer(): Promise<Streams> {
+    return startIn(this.#container, ['node', ...getTunnelServerArguments()]);
   }
 
   /** Whether the kernel has nft_socket. */

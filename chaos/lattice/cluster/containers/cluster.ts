@@ -16,6 +16,7 @@ import {
   connectEngine,
   ensureFaultsImage,
   FaultError,
+  isPodman,
   labelsOf,
   lendClocks,
   NodeStartError,
@@ -142,9 +143,11 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     const images = await this.engine.container.dockerode.listImages();
     this.#localImages = new Set(images.flatMap(({ RepoTags }) => RepoTags ?? []));
     if ((prepare?.disks?.nodesMin ?? 0) >= count) this.#sharedDisk = await this.disks.create();
+    // Podman cannot check earlier than the image says, which is after 30 s. `untilServing` waits for the nodes anyway.
+    const waitsForHealth = !(await isPodman(this.engine));
     await this.up({
       files,
-      override: this.#overrideOf(files),
+      override: this.#overrideOf(files, waitsForHealth ? EARLY_CHECKS : undefined),
       // Every variable of the file is set, so that neither the user's shell nor a .env changes the run.
       env: {
         AETHEL_TAG: this.image.split(':')[1] ?? '',
@@ -165,7 +168,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
         if (prepare?.clocks === true) await lendClocks(this.engine, this.runId, this.#clocks);
         await allOrFirstError(this.nodes.map((node) => this.#prepare(node)));
       },
-      waitFor: () => Wait.forHealthCheck(),
+      ...(waitsForHealth && { waitFor: () => Wait.forHealthCheck() }),
       signal,
     }).catch(async (error: unknown) => {
       const logs = await Promise.all(this.nodes.map((node) => node.logs()));
@@ -231,7 +234,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   }
 
   /** All that the lab adds to the compose file: its labels, earlier health checks, and what the caller asked for. */
-  #overrideOf(files: readonly string[]): object {
+  #overrideOf(files: readonly string[], healthcheck: object | undefined) {
     const { env: environment = {}, prepare } = this.#options;
     const labels = labelsOf(this.runId);
     const parts = files.map((file) => parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>);
@@ -239,7 +242,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
       Object.fromEntries(
         parts.flatMap((part) => Object.keys(part[section] ?? {})).map((name) => [name, { labels }]),
       );
-    const node = { labels, environment, image: prepare?.firstImage, healthcheck: EARLY_CHECKS };
+    const node = { labels, environment, image: prepare?.firstImage, healthcheck };
     return {
       services: { ...labelled('services'), [LATTICE_SERVICE]: node },
       networks: labelled('networks'),

@@ -65,7 +65,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   }
 
   override get freezeMethods(): readonly FreezeHow[] {
-    return this.#lattice.isAdopted ? super.freezeMethods : ['cgroup', 'sigstop'];
+    return this.#lattice.isAdopted ? super.freezeMethods : [...super.freezeMethods, 'sigstop'];
   }
 
   /** Its slot is known after its first start. */
