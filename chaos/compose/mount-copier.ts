@@ -5,13 +5,12 @@
  */
 import { addAbortListener } from 'node:events';
 import { statSync } from 'node:fs';
-import type { IncomingMessage } from 'node:http';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { create as createTarball } from 'tar';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BadFileError } from '../core/util/files.ts';
-import { labelsOf, removeContainer } from '../backends/docker/engine.ts';
+import { isPodman, labelsOf, removeContainer } from '../backends/docker/engine.ts';
 import type { Container } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE } from '../backends/docker/image.ts';
 import type { Copier } from './mounts.ts';
@@ -56,15 +55,18 @@ export class MountCopier implements Copier {
 
     const helper = await this.#createHelper(source, null);
     try {
-      const engineTimeMs = await findMountModificationTimeMs(helper);
-      if (engineTimeMs === null) return true;
+      await helper.start();
+      const seconds = await this.#run(helper, 'if [ -e /from ]; then stat --format %Y /from; fi', []);
+      if (seconds === '') return true;
+
+      const engineTimeMs = Number(seconds) * 1_000;
       // A program may have changed the file since the first look.
       const latestTimeMs = findModificationTimeMs(source) ?? localTimeMs;
       return (
         engineTimeMs < localTimeMs - TIME_TOLERANCE_MS || engineTimeMs > latestTimeMs + TIME_TOLERANCE_MS
       );
     } finally {
-      await helper.remove({ force: true });
+      await removeContainer(helper);
     }
   }
 
@@ -79,15 +81,22 @@ export class MountCopier implements Copier {
       await helper.start();
       if (isHidden) await this.#upload(helper, source);
       const place = await this.#fill(helper, source, subpaths);
-      // An older engine ignores a subpath, and mounts the whole volume.
-      if ((place !== '.' || subpaths.length > 0) && Number((await dockerode.version()).ApiVersion) < 1.45)
-        throw new Error('single files and nested mounts need Docker 26; upgrade the engine');
+      if (place !== '.' || subpaths.length > 0) await this.#requireSubpaths();
       signal.throwIfAborted();
       return place;
     } catch (cause) {
       signal.throwIfAborted();
       throw new BadFileError(`cannot copy ${source}: ${(cause as Error).message}. Or ${REMEDY}`, { cause });
     }
+  }
+
+  /** These engines ignore the subpath of a mount, and would mount the whole volume. */
+  async #requireSubpaths(): Promise<void> {
+    if (await isPodman(this.#engine))
+      throw new Error('Podman cannot mount copies of single files or nested mounts');
+    const { ApiVersion } = await this.#engine.container.dockerode.version();
+    if (Number(ApiVersion) < 1.45)
+      throw new Error('single files and nested mounts need Docker 26; upgrade the engine');
   }
 
   /** Only the engine knows whether the source exists. Unlike `Binds`, `Mounts` never creates it. */
@@ -178,13 +187,4 @@ function findModificationTimeMs(file: string): number | null {
   } catch {
     return null;
   }
-}
-
-/** Works on a helper that has never run. @returns null if the helper has no mount at /from */
-async function findMountModificationTimeMs(helper: Container): Promise<number | null> {
-  const response = (await helper.infoArchive({ path: '/from' }).catch(() => null)) as IncomingMessage | null;
-  const header = response?.resume().headers['x-docker-container-path-stat'];
-  if (typeof header !== 'string') return null;
-  const { mtime } = JSON.parse(Buffer.from(header, 'base64').toString()) as { readonly mtime: string };
-  return Date.parse(mtime);
 }

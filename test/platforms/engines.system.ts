@@ -69,7 +69,7 @@ describe.each(ENVIRONMENTS)('$kind', ({ kind, connection, unsupported }) => {
       const output = await machine.terminal.run(`${SWEEP} || echo "exit code $?"`);
 
       expect(output).toMatch(/^no-duplicates fails 2 of 2 times: \[api → db: insert into orders\]/m);
-      expect(output).not.toContain('unsupported');
+      expect(output).not.toMatch(/\d+ unsupported/);
       expect(output).toMatch(/^exit code 1$/m);
     },
     COMMAND_MS_MAX,

@@ -17,6 +17,8 @@ export interface Changes {
   readonly volumes?: Readonly<Record<string, string>>;
 }
 
+const ANONYMOUS_VOLUME = /^[0-9a-f]{64}:/;
+
 /** The clone does not run yet. Its anonymous volumes are new. */
 export async function cloneContainer(
   engine: ContainerRuntimeClient,
@@ -31,6 +33,15 @@ export async function cloneContainer(
       ? original.Config
       : withoutDefaults(original.Config, (await dockerode.getImage(original.Image).inspect()).Config);
   const { Binds, Mounts } = original.HostConfig;
+  // Podman lists an anonymous volume as a bind. Given by its name, it would outlive the clone.
+  const { anonymous = [], named = [] } = Object.groupBy(Binds ?? [], (bind) =>
+    ANONYMOUS_VOLUME.test(bind) ? 'anonymous' : 'named',
+  );
+  const anonymousMounts = anonymous.map((bind) => ({
+    Type: 'volume' as const,
+    Source: '',
+    Target: bind.split(':')[1] ?? '',
+  }));
   const stays = (target = ''): boolean => !Object.hasOwn(volumes, target);
   const networks = Object.entries(original.NetworkSettings.Networks).map(([network, joined]) => {
     const aliases = (joined.Aliases ?? []) as readonly string[];
@@ -51,9 +62,9 @@ export async function cloneContainer(
     Labels: { ...config.Labels, ...labels },
     HostConfig: {
       ...original.HostConfig,
-      Binds: (Binds ?? []).filter((bind) => stays(bind.split(':')[1])),
+      Binds: named.filter((bind) => stays(bind.split(':')[1])),
       Mounts: [
-        ...(Mounts ?? []).filter(({ Target }) => stays(Target)),
+        ...[...(Mounts ?? []), ...anonymousMounts].filter(({ Target }) => stays(Target)),
         ...Object.entries(volumes).map(([Target, Source]) => ({ Type: 'volume' as const, Source, Target })),
       ],
     },

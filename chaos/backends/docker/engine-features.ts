@@ -177,7 +177,7 @@ async function tryProcessAccess(
   { Id: id, State }: Inspection,
 ): Promise<readonly Finding[]> {
   const script = `kill -0 $first 2>/dev/null && echo can-signal
-exec 3< <(exec timeout 5 strace -p $first 2>&1); read -r -u 3 line; kill $!; echo "$line"`;
+exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; echo "$line"`;
   const { code, output } = await runBeside(engine, runId, { id, pid: State.Pid }, script).catch(
     (error: unknown) => ({
       code: 1,
