@@ -119,6 +119,35 @@ it('limits the lines that strangers cause in the log, and still counts every ref
   expect(counted).toHaveLength(1000);
 });
 
+it.each(['metrics', 'log'])(
+  'still notifies the subscribers of an event that makes the %s throw',
+  (broken) => {
+    const errors: string[] = [];
+    const failIfBroken = (part: string) => (): void => {
+      if (part === broken) throw new RangeError('a counter cannot decrease');
+    };
+    const write = failIfBroken('log');
+    const logger: Logger = {
+      error: (message) => void errors.push(message),
+      warn: write,
+      info: write,
+      debug: write,
+    };
+    const log = new EventLog({
+      logger,
+      clock: { wallMs: () => 5 },
+      metrics: { observe: failIfBroken('metrics') },
+    });
+    const received: DatedEvent[] = [];
+    log.subscribe((event) => received.push(event));
+
+    log.publish({ type: 'mode', from: 'P2P', to: 'HTTP', reason: 'no gossip for 1000 ms' });
+
+    expect(received).toHaveLength(1);
+    expect(errors).toEqual(['an event listener failed']);
+  },
+);
+
 function start(options: { keptMax?: number } = {}) {
   const lines: string[] = [];
   const counted: number[] = [];

@@ -24,7 +24,8 @@ export interface EventLogOptions {
 const REFUSED_LINES_PER_MINUTE = 20;
 
 /**
- * Passes each event to the metrics, the log and the subscribers. A subscriber that throws does not stop the others.
+ * Passes each event to the metrics, the log and the subscribers. An event can carry values from a peer, so an error in
+ * one of these receivers stops neither the others nor the node.
  */
 export class EventLog {
   readonly #modules: EventLogModules;
@@ -45,8 +46,8 @@ export class EventLog {
     const dated: DatedEvent = { id: this.#lastId, at: this.#modules.clock.wallMs(), event };
     this.#kept.push(dated);
     if (this.#kept.length > this.#keptMax) this.#kept.shift();
-    this.#modules.metrics?.observe(dated);
-    this.#write(dated);
+    this.#notify(() => this.#modules.metrics?.observe(dated), dated);
+    this.#notify(() => this.#write(dated), dated);
     for (const listener of this.#listeners) this.#notify(listener, dated);
   }
 

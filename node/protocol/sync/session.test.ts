@@ -362,6 +362,25 @@ describe('a session with a lying or broken peer', () => {
     expect(session.onReply(reply, ours)).toBe(reason);
   });
 
+  it.each([
+    ['more records than were offered', Array.from({ length: 9_999 }, (_, position) => position)],
+    ['an offered record, and one beyond the offer', [0, 1]],
+  ])('believes nothing of a response that calls %s covered', (_title, covered) => {
+    const [ours, theirs] = twoReplicas(['a'], [], []);
+    const session = new Session(startOf({ exchanged: unexplained(ours, theirs) }), SESSION_DEFAULTS);
+    session.next(ours);
+    const differences = [{ kind: 'entries', prefix: '', ids: [] }] as const;
+    session.onReply({ type: 'differences', root: ROOT, answered: 1, differences }, ours);
+    expect(session.next(ours)).toMatchObject({ type: 'transfer', records: [expect.anything()] });
+
+    const rest = { root: ROOT, answered: 0, refused: 0, acknowledgement: new Uint8Array(), records: [] };
+    const problem = session.onReply({ type: 'transferred', covered, ...rest }, ours);
+
+    expect(problem).toBe('wrong_covered_position');
+    expect(session.pushed).toBe(0);
+    expect(session.transfers.absent).toEqual([]);
+  });
+
   it('ends a descent that never ends', () => {
     const [ours, theirs] = twoReplicas(range('a', 100), [], []);
     const start = startOf({ exchanged: unexplained(ours, theirs) });

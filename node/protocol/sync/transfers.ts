@@ -93,22 +93,22 @@ export class Transfers {
     const { answered, records, covered } = reply;
     if (answered > asking.want || records.length > answered) return 'wrong_answered_count';
     if (asking.want > 0 && answered === 0) return 'no_progress';
+    const coveredPositions = new Set(covered);
+    const replaced = asking.records.filter((_record, position) => coveredPositions.has(position));
+    if (replaced.length !== covered.length) return 'wrong_covered_position';
+
     for (const id of this.#want.splice(0, answered)) this.missed.add(id);
     for (const { id } of records) this.missed.delete(id);
     this.#push.splice(0, asking.push);
     const list = new ListBytes();
     this.#last = { answered, bytes: records.reduce((sum, record) => sum + list.add(record), 0) };
     this.pulled += records.length;
-    this.pushed += asking.records.length - covered.length;
+    this.pushed += asking.records.length - replaced.length;
     if (reply.refused > 0) this.hasGaps = true;
     // The reply does not say which records were refused.
     const values = asking.records.filter(needsSpace);
     if (reply.refused >= values.length) this.#rejections.record(values);
-    for (const position of covered) {
-      const record = asking.records[position];
-      if (record === undefined) return 'wrong_covered_position';
-      this.absent.push(record.id);
-    }
+    for (const { id } of replaced) this.absent.push(id);
     return null;
   }
 
