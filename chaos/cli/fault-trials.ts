@@ -1,14 +1,15 @@
 /** Starts a small compose project, and injects and heals each kind of fault on it. `doctor` reports the results. */
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { REMEDIES } from '../backends/docker/engine-features.ts';
 import { TargetCluster } from '../compose/cluster.ts';
 import { readDescription } from '../compose/target.ts';
 import { examplesOf, injectorOf } from '../core/fault-kind.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
+import type { Evidence } from '../core/fault.ts';
 import { newRunId } from '../core/run/run-directory.ts';
 import { errorMessage } from '../core/util/error-message.ts';
+import { pollProblem } from '../core/util/poll.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 
 /** One line of the output of `doctor`. */
@@ -31,6 +32,9 @@ const TARGET = {
   'start-limit': '30s',
 };
 const LAYOUT = { nodes: ['server-1', 'server-2'], ports: ['http'] };
+/** A loss rate is proven only after enough packets, which the service sends within about a second. */
+const EVIDENCE_POLLING = { everyMs: 200, budgetMs: 5_000 };
+/** For a fault that fails although the engine has all that it needs. */
 const GENERAL_REMEDY = 'close busy programs and run doctor again; if that does not help, update the engine';
 
 /**
@@ -83,8 +87,7 @@ export async function tryFaults(
         continue;
       }
 
-      const remedy = (kind.needs && REMEDIES[kind.needs]) ?? GENERAL_REMEDY;
-      if (await attempt(kind.name, remedy, () => injectAndHeal(kind, spec, cluster))) continue;
+      if (await attempt(kind.name, GENERAL_REMEDY, () => injectAndHeal(kind, spec, cluster))) continue;
 
       // A fault that has failed may have left the service broken, which must not count against the next kind.
       leftovers.push(...(await cluster.close()).leftovers);
@@ -121,11 +124,18 @@ async function waitUntilReady(cluster: TargetCluster): Promise<void> {
 async function injectAndHeal(kind: FaultKind, spec: FaultSpec, cluster: TargetCluster): Promise<string> {
   const fault = injectorOf([kind], cluster).fault(spec);
   await fault.inject();
-  const during = await fault.evidence();
-  const after = await fault.heal();
+  const unprovenEffect = await pollProblem(
+    async () => findFalseClaim(await fault.evidence()),
+    EVIDENCE_POLLING,
+  );
+  const unprovenEnd = findFalseClaim(await fault.heal());
 
-  const unproven = [...during.checks, ...after.checks].find(({ holds }) => !holds);
-  if (unproven !== undefined) throw new Error(`this is not true: ${unproven.claim}`);
+  const unproven = unprovenEffect ?? unprovenEnd;
+  if (unproven !== null) throw new Error(`this is not true: ${unproven}`);
   await waitUntilReady(cluster);
   return 'supported';
+}
+
+function findFalseClaim({ checks }: Evidence): string | null {
+  return checks.find(({ holds }) => !holds)?.claim ?? null;
 }

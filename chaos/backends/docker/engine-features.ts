@@ -29,7 +29,7 @@ export interface EngineFeatures {
   readonly missing: Readonly<Partial<Record<Capability, string>>>;
 }
 
-const KERNEL_MODULES = "on the engine's machine, use a kernel that has the modules";
+const KERNEL_MODULES = 'run the engine on a kernel that has';
 const CONTROL_GROUPS =
   'give the engine control groups (rootless: cgroup v2 with delegation, see https://rootlesscontaine.rs)';
 
