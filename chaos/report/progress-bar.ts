@@ -8,7 +8,8 @@ export interface BarState {
   readonly shareDone: number;
   /** The number of the current scenario and the number of all scenarios, such as `2/4`. */
   readonly position: string;
-  readonly remainingMs: number;
+  /** Null if there is no estimate. */
+  readonly remainingMs: number | null;
   /** The current scenario, or the current step between scenarios. */
   readonly activity: string;
 }
@@ -28,7 +29,7 @@ export class ProgressBar {
     this.#bars = new cliProgress.MultiBar(
       {
         stream: output as NodeJS.WriteStream,
-        format: '{bar} {position}, about {remaining} left: {activity}',
+        format: '{bar} {position}{remaining}: {activity}',
         barsize: BAR_COLUMNS,
         fps: FRAMES_PER_SECOND,
         forceRedraw: true,
@@ -43,7 +44,8 @@ export class ProgressBar {
     const bar = this.#bars.create(1, 0);
     this.#bars.on('update-pre', () => {
       const { shareDone, position, remainingMs, activity } = getState();
-      bar.update(shareDone, { position, remaining: formatRemaining(remainingMs), activity });
+      const remaining = remainingMs === null ? '' : `, about ${formatRemaining(remainingMs)} left`;
+      bar.update(shareDone, { position, remaining, activity });
     });
   }
 

@@ -199,11 +199,12 @@ export class Progress implements GateObserver {
 
   #getBarState(): BarState {
     const activity = oneLine(this.#scenario?.entry.scenario.name ?? this.#lastStep);
-    return {
-      ...this.#estimate.compute(),
-      position: `${this.#scenarioNumber}/${this.#entries.length}`,
-      activity: this.#options.isPreliminary === true ? `${activity} (${this.#options.backend})` : activity,
-    };
+    const position = `${this.#scenarioNumber}/${this.#entries.length}`;
+    const state = { ...this.#estimate.compute(), position, activity };
+    if (this.#options.isPreliminary !== true) return state;
+
+    // The time left of a preliminary gate would be mistaken for that of the whole command.
+    return { ...state, remainingMs: null, activity: `${activity} (${this.#options.backend})` };
   }
 }
 

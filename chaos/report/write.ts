@@ -47,10 +47,7 @@ export async function runGateAndReport(options: ProgressOptions, runOne = runAnd
   if (options.isPreliminary === true && !isFinal(gate)) {
     const { verdict, tookMs } = gate.results;
     const outcome = `${verdict.toUpperCase()} in ${(tookMs / 1000).toFixed(1)} s`;
-    progress.printResult(
-      verdict,
-      `first on ${options.backend} nodes, as far as they support the faults: ${outcome}`,
-    );
+    progress.printResult(verdict, `a preliminary run on ${options.backend} nodes: ${outcome}`);
     return gate;
   }
 
