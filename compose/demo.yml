@@ -49,7 +49,7 @@ services:
       context: chaos/backends/docker
       dockerfile: faults.Dockerfile
       args:
-        BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}
+        BASE: ${AETHEL_BASE_IMAGE:-node:24-bookworm-slim}
     pull_policy: never
     command: ['true']
     network_mode: none

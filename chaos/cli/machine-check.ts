@@ -1,7 +1,7 @@
 /** `chaos doctor`: tries what this machine supports, and says what to do about the rest. */
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { compose } from '../backends/docker/compose.ts';
-import { connectEngine, describeEngineVersion } from '../backends/docker/engine.ts';
+import { connectEngine, describeEngineVersion, getEngineAddress } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE, ensureFaultsImage } from '../backends/docker/image.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import { addToJson } from '../core/util/json-output.ts';
@@ -50,7 +50,7 @@ export async function diagnose(print: (line: string) => void, signal: AbortSigna
 async function checkEngine(report: (diagnosis: Diagnosis) => void): Promise<ContainerRuntimeClient | null> {
   try {
     const engine = await connectEngine();
-    const detail = `${await describeEngineVersion(engine)}, at ${process.env['DOCKER_HOST']}`;
+    const detail = `${await describeEngineVersion(engine)}, at ${getEngineAddress(engine)}`;
     report({ what: 'engine', ok: true, detail });
     return engine;
   } catch (error) {

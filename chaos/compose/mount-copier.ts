@@ -4,10 +4,13 @@
  * helper instead. Helper and volumes have the run's labels, so every clean-up finds them.
  */
 import { addAbortListener } from 'node:events';
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
+import type { Stats } from 'node:fs';
+import { lstat, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { create as createTarball } from 'tar';
+import type { ReadEntry } from 'tar';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BadFileError } from '../core/util/files.ts';
 import { isPodman, labelsOf, removeContainer } from '../backends/docker/engine.ts';
@@ -77,7 +80,9 @@ export class MountCopier implements Copier {
     try {
       await dockerode.createVolume({ Name: volume, Labels: labelsOf(runId) });
       const isHidden = await this.isHiddenFromEngine(source);
-      const helper = await this.#createHelper(isHidden ? null : source, volume);
+      // Podman would create a missing source in the user's project.
+      const isMissing = (await isPodman(this.#engine)) && !existsSync(source);
+      const helper = await this.#createHelper(isHidden || isMissing ? null : source, volume);
       await helper.start();
       if (isHidden) await this.#upload(helper, source);
       const place = await this.#fill(helper, source, subpaths);
@@ -99,7 +104,7 @@ export class MountCopier implements Copier {
       throw new Error('single files and nested mounts need Docker 26; upgrade the engine');
   }
 
-  /** Only the engine knows whether the source exists. Unlike `Binds`, `Mounts` never creates it. */
+  /** Only the engine knows whether the source exists. Unlike `Binds`, `Mounts` never creates it on Docker. */
   async #createHelper(source: string | null, volume: string | null): Promise<Container> {
     try {
       return await this.#engine.container.dockerode.createContainer({
@@ -121,20 +126,15 @@ export class MountCopier implements Copier {
     }
   }
 
-  /** Puts the files at /from in the helper. Beyond the limit it leaves out the rest, since `#fill` refuses the copy. */
+  /** Puts the files at /from in the helper. */
   async #upload(helper: Container, source: string): Promise<void> {
-    const { limitMib, signal, progress } = this.#options;
+    const { signal, progress } = this.#options;
+    this.#requireRoomFor(await measureMib(source));
     progress(`uploading ${source}, which the engine cannot see`);
-    let bytesLeft = (limitMib - this.#totalMib) * 2 ** 20;
-    const fitsLimit = (_file: string, { size = 0 }: { readonly size?: number }): boolean => {
-      const fits = bytesLeft >= 0;
-      bytesLeft -= size;
-      return fits;
-    };
 
     // Without the dot, tar would take a name that begins with @ for another archive.
     const name = `./${path.basename(source)}`;
-    const tarball = createTarball({ cwd: path.dirname(source), filter: fitsLimit, strict: true }, [name]);
+    const tarball = createTarball({ cwd: path.dirname(source), filter: isCopyable, strict: true }, [name]);
     const { promise: unreadable, reject } = Promise.withResolvers<never>();
     const body = Readable.from(tarball, { objectMode: false }).on('error', reject);
     await Promise.race([helper.putArchive(body, { path: '/mnt', abortSignal: signal }), unreadable]);
@@ -142,16 +142,13 @@ export class MountCopier implements Copier {
   }
 
   async #fill(helper: Container, source: string, subpaths: readonly string[]): Promise<string> {
-    const { limitMib, signal, progress } = this.#options;
+    const { signal, progress } = this.#options;
     const interrupt = addAbortListener(signal, () => void helper.kill().catch(() => undefined));
     let timer: NodeJS.Timeout | undefined;
     try {
       const mib = await this.#mibOf(helper, '/from');
+      this.#requireRoomFor(mib);
       this.#totalMib += mib;
-      if (this.#totalMib > limitMib)
-        throw new Error(
-          `with its ${mib.toFixed(1)} MiB, the copies exceed ${limitMib} MiB; raise copy-limit-mib in the target`,
-        );
       const report = (done: number): void => progress(`copied ${done.toFixed(1)} of ${mib.toFixed(1)} MiB`);
       progress(`copying ${source} (${mib.toFixed(1)} MiB)`);
       timer = setInterval(
@@ -164,6 +161,14 @@ export class MountCopier implements Copier {
       interrupt[Symbol.dispose]();
       await removeContainer(helper);
     }
+  }
+
+  #requireRoomFor(mib: number): void {
+    const { limitMib } = this.#options;
+    if (this.#totalMib + mib > limitMib)
+      throw new Error(
+        `with its ${mib.toFixed(1)} MiB, the copies exceed ${limitMib} MiB; raise copy-limit-mib in the target`,
+      );
   }
 
   async #mibOf(helper: Container, place: string): Promise<number> {
@@ -187,4 +192,22 @@ function findModificationTimeMs(file: string): number | null {
   } catch {
     return null;
   }
+}
+
+/** The size of a file, or of all files in a directory. A file with several names counts once. */
+async function measureMib(source: string): Promise<number> {
+  const bytesByInode = new Map<bigint, bigint>();
+  const visit = async (file: string): Promise<void> => {
+    const stats = await lstat(file, { bigint: true });
+    bytesByInode.set(stats.ino, stats.size);
+    if (stats.isDirectory()) for (const name of await readdir(file)) await visit(path.join(file, name));
+  };
+
+  await visit(source);
+  return [...bytesByInode.values()].reduce((sum, bytes) => sum + Number(bytes), 0) / 2 ** 20;
+}
+
+/** A socket or a pipe means nothing on another machine, and makes tar wait for ever. */
+function isCopyable(_file: string, entry: Stats | ReadEntry): boolean {
+  return 'isFile' in entry && (entry.isFile() || entry.isDirectory() || entry.isSymbolicLink());
 }

@@ -109,7 +109,10 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   get network(): Network {
-    return networkOf(this.rules, this.networkHooks());
+    const hooks = this.networkHooks();
+    const whyNot: NetworkHooks['whyNot'] = (spec) =>
+      (spec['how'] === 'reset' ? this.features.missing.reset : null) ?? hooks.whyNot?.(spec) ?? null;
+    return networkOf(this.rules, { ...hooks, whyNot });
   }
 
   lacks(capability: Capability, _names?: readonly string[]): string | null {

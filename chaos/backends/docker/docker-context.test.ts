@@ -14,6 +14,14 @@ it('spells a named pipe so that it survives as a URL', async () => {
   expect(path.win32.normalize(pathname)).toBe(String.raw`\\.\pipe\dockerDesktopLinuxEngine`);
 });
 
+it("takes the certificates from Docker's directory if no variable names another one", async () => {
+  const env = { DOCKER_HOST: 'tcp://192.0.2.1:2376', DOCKER_TLS_VERIFY: 'yes', DOCKER_CONFIG: 'config' };
+
+  const selected = await findSelectedEngine(env);
+
+  expect(selected?.variables).toMatchObject({ DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: 'config' });
+});
+
 it('selects no engine where there is no docker command', async () => {
   expect(await findSelectedEngine({ PATH: newDirectory() })).toBeNull();
 });
@@ -27,8 +35,9 @@ needs(checkProgram('docker'), UNIX_SOCKETS).describe('with Docker contexts', () 
     runDocker('context', 'create', 'colima', '--docker', 'host=unix:///nowhere/colima.sock');
   });
 
-  it('selects no engine in the default context', async () => {
-    expect(await findSelectedEngine(env)).toBeNull();
+  it('selects the usual socket in the default context', async () => {
+    const variables = { DOCKER_HOST: 'unix:///var/run/docker.sock' };
+    expect(await findSelectedEngine(env)).toEqual({ context: 'default', variables });
   });
 
   it('follows DOCKER_CONTEXT and `docker context use`', async () => {

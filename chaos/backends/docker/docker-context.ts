@@ -6,6 +6,7 @@
  * @see https://github.com/testcontainers/testcontainers-java/issues/5034
  */
 import { execFile } from 'node:child_process';
+import { homedir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { z } from 'zod';
@@ -41,15 +42,16 @@ const INSPECT_TIMEOUT_MS = 20_000;
 /**
  * Finds the engine that the user has selected. As in the `docker` command, DOCKER_HOST comes before any context.
  *
- * @returns null if the user has selected none, or if there is no `docker` command that knows contexts
+ * @returns null if DOCKER_HOST is unset, and there is no `docker` command that knows contexts
  * @throws BackendUnavailableError if the selected context does not exist
  */
 export async function findSelectedEngine(env: NodeJS.ProcessEnv): Promise<SelectedEngine | null> {
   const address = env['DOCKER_HOST']?.trim() ?? '';
-  if (address !== '') return { context: null, variables: { DOCKER_HOST: toUrlSafeAddress(address) } };
+  if (address !== '')
+    return { context: null, variables: { DOCKER_HOST: toUrlSafeAddress(address), ...getTlsVariables(env) } };
 
   const [context] = ContextList.safeParse(jsonOrText(await inspectCurrentContext(env))).data ?? [];
-  if (context === undefined || context.Name === 'default') return null;
+  if (context === undefined) return null;
 
   const hasCertificates = (context.TLSMaterial?.docker ?? []).length > 0;
   const tls = { DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: path.join(context.Storage.TLSPath, 'docker') };
@@ -58,6 +60,13 @@ export async function findSelectedEngine(env: NodeJS.ProcessEnv): Promise<Select
     ...(hasCertificates && tls),
   };
   return { context: context.Name, variables };
+}
+
+/** The `docker` command takes any value for yes, and has a default for the directory. Testcontainers does neither. */
+function getTlsVariables(env: NodeJS.ProcessEnv): Omit<EngineVariables, 'DOCKER_HOST'> {
+  if (!env['DOCKER_TLS_VERIFY']) return {};
+  const directory = env['DOCKER_CERT_PATH'] || env['DOCKER_CONFIG'] || path.join(homedir(), '.docker');
+  return { DOCKER_TLS_VERIFY: '1', DOCKER_CERT_PATH: directory };
 }
 
 async function inspectCurrentContext(env: NodeJS.ProcessEnv): Promise<string> {

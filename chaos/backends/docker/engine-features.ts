@@ -12,12 +12,15 @@ import { errorMessage } from '../../core/util/error-message.ts';
 import { untilAborted } from '../../core/util/poll.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 import { runBeside } from './beside.ts';
-import { labelsOf, removeContainer } from './engine.ts';
+import { labelsOf, pauseContainer, removeContainer } from './engine.ts';
 import type { Container, Inspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import type { Block } from './nft.ts';
 import { renderTable } from './nft.ts';
 import { attach, Shell } from './shell.ts';
+
+/** `reset` is the variant of `cut` that rejects packets instead of dropping them. */
+type Feature = Capability | 'reset';
 
 export interface EngineFeatures {
   /**
@@ -26,7 +29,7 @@ export interface EngineFeatures {
    */
   readonly hasLocalPorts: boolean;
   /** For each capability that the engine lacks: the reason, followed by the remedy. */
-  readonly missing: Readonly<Partial<Record<Capability, string>>>;
+  readonly missing: Readonly<Partial<Record<Feature, string>>>;
 }
 
 const KERNEL_MODULES = 'run the engine on a kernel that has';
@@ -34,12 +37,13 @@ const CONTROL_GROUPS =
   'give the engine control groups (rootless: cgroup v2 with delegation, see https://rootlesscontaine.rs)';
 
 /** What a user can do if a capability does not work. */
-export const REMEDIES: Readonly<Partial<Record<Capability, string>>> = {
-  cut: `${KERNEL_MODULES} nf_tables and nft_reject_inet`,
+export const REMEDIES: Readonly<Partial<Record<Feature, string>>> = {
+  cut: `${KERNEL_MODULES} nf_tables`,
+  reset: `${KERNEL_MODULES} nft_reject_inet`,
   loss: `${KERNEL_MODULES} nf_tables`,
   dns: `${KERNEL_MODULES} nf_tables`,
-  delay: `${KERNEL_MODULES} nf_tables, nft_nat and nft_redir`,
-  link: `${KERNEL_MODULES} nf_tables, nft_nat and nft_redir`,
+  delay: `${KERNEL_MODULES} nft_nat, nft_redir and nft_reject_inet`,
+  link: `${KERNEL_MODULES} nft_nat, nft_redir and nft_reject_inet`,
   freeze: CONTROL_GROUPS,
   crash: `allow containers with --pid=host, and ${CONTROL_GROUPS}`,
   syscalls: `allow containers with --pid=host and SYS_PTRACE, and ${CONTROL_GROUPS}`,
@@ -54,9 +58,9 @@ const PROXY: Block = {
   gateways: ['192.0.2.1'],
 };
 /** One rule of each sort that the capabilities load. */
-const RULES: readonly (readonly [Capability, Block])[] = [
+const RULES: readonly (readonly [Feature, Block])[] = [
   ['cut', { kind: 'pairs', how: 'drop', pairs: PAIRS }],
-  ['cut', { kind: 'pairs', how: 'reset', pairs: PAIRS }],
+  ['reset', { kind: 'pairs', how: 'reset', pairs: PAIRS }],
   ['loss', { kind: 'loss', pairs: PAIRS, percent: 20 }],
   ['dns', { kind: 'dns' }],
   ['delay', PROXY],
@@ -73,7 +77,7 @@ exit if fork; my $client = $server->accept; print $client \`cat ${BOOT_ID_FILE}\
 const RESPONSE_TIMEOUT_MS = 2_000;
 
 /** The reason why a capability does not work, or null if it does. */
-type Finding = readonly [capability: Capability, problem: string | null];
+type Finding = readonly [feature: Feature, problem: string | null];
 
 const featuresByEngine = new WeakMap<ContainerRuntimeClient, EngineFeatures>();
 
@@ -116,10 +120,7 @@ async function tryFeatures(engine: ContainerRuntimeClient, runId: string): Promi
     const problems = [...findings.flat(), await tryFreezer(container)].filter(
       ([, problem]) => problem !== null,
     );
-    const missing = problems.map(([capability, problem]) => [
-      capability,
-      `${problem}; ${REMEDIES[capability]}`,
-    ]);
+    const missing = problems.map(([feature, problem]) => [feature, `${problem}; ${REMEDIES[feature]}`]);
     return { hasLocalPorts, missing: Object.fromEntries(missing) as EngineFeatures['missing'] };
   } finally {
     await removeContainer(container);
@@ -152,10 +153,10 @@ async function isPortLocal(
 
 async function tryCommands(shell: Shell): Promise<readonly Finding[]> {
   const findings: Finding[] = [];
-  for (const [capability, block] of RULES) {
+  for (const [feature, block] of RULES) {
     const rules = renderTable('aethel_lab_test', block, 60);
     const { exitCode, output } = await shell.run(['bash', '-c', 'nft -f - <<<"$0"', rules]);
-    findings.push([capability, exitCode === 0 ? null : describeRefusedRule(output)]);
+    findings.push([feature, exitCode === 0 ? null : describeRefusedRule(output)]);
   }
 
   const { exitCode } = await shell.run(['bash', '-c', 'ls /usr/lib/*/faketime/libfaketimeMT.so.1']);
@@ -196,7 +197,7 @@ exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; ec
 
 async function tryFreezer(container: Container): Promise<Finding> {
   try {
-    await container.pause();
+    await pauseContainer(container);
   } catch (error) {
     return ['freeze', `the engine cannot pause a container (${errorMessage(error).trim()})`];
   }

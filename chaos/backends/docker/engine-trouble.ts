@@ -38,6 +38,10 @@ export async function troubleWithDockerHost(
   if ('what' in place) return place;
   const trouble = await troubleAt(place.options, place.shown, env);
   if (trouble === null) return null;
+  if (context === 'default') {
+    const what = `no Docker engine at ${place.shown}: ${trouble.what}`;
+    return { what, wayOut: `${trouble.wayOut ?? installation()}${PROCESSES}` };
+  }
   const wayOut = context ? OTHER_CONTEXT : (trouble.wayOut ?? UNSET);
   return { what: `${origin} is ${place.shown}: ${trouble.what}`, wayOut };
 }
@@ -74,6 +78,12 @@ function placeOf(
     case 'npipe:':
       if (url.pathname.length < 2)
         return { what: `${origin} is ${shown}, which names no socket`, wayOut: UNSET };
+      // Testcontainers would look for the encoded path.
+      if (!address.endsWith(url.pathname) && url.pathname.includes('%'))
+        return {
+          what: `${origin} is ${shown}, and the lab cannot use a path with blanks or special characters`,
+          wayOut: 'link that socket to a plain path, and name the link in DOCKER_HOST',
+        };
       return { options: { socketPath: url.pathname }, shown };
     case 'tcp:':
     case 'http:':

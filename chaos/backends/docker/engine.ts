@@ -46,23 +46,32 @@ export async function connectEngine(): Promise<ContainerRuntimeClient> {
   // Loaded only here: the process cluster works without it, and it takes half a second.
   const { getContainerRuntimeClient } = await import('testcontainers');
   const engine = await getContainerRuntimeClient().catch(async () => {
-    throw unavailable(await troubleHere(process.env));
+    throw selected === null ? unavailable(await troubleHere(process.env)) : createUnusableEngineError();
   });
 
   const address = getEngineAddress(engine);
   if (selected !== null && !isSameAddress(address, selected.variables.DOCKER_HOST))
-    throw new BackendUnavailableError(
-      `testcontainers uses the engine at ${address}, but docker uses another one`,
-      'remove tc.host from ~/.testcontainers.properties; DEBUG=testcontainers* shows any other reason',
-    );
+    throw createUnusableEngineError();
   if (selected === null) process.env['DOCKER_HOST'] = address;
   // Podman has no BuildKit. The docker command would start one in a container, which cannot see Podman's images.
   if (await isPodman(engine)) process.env['DOCKER_BUILDKIT'] = '0';
   return engine;
 }
 
-/** @returns the address at which testcontainers has found the engine, in the form of DOCKER_HOST */
-function getEngineAddress(engine: ContainerRuntimeClient): string {
+/** If testcontainers cannot use the selected engine, it does not say why, and tries others. */
+function createUnusableEngineError(): BackendUnavailableError {
+  const remedy =
+    process.env['DOCKER_TLS_VERIFY'] === '1'
+      ? `for TLS, it needs ca.pem, cert.pem and key.pem in ${process.env['DOCKER_CERT_PATH']}`
+      : 'remove any tc.host from ~/.testcontainers.properties';
+  return new BackendUnavailableError(
+    'testcontainers does not connect to the engine that the docker command uses',
+    `${remedy} (DEBUG=testcontainers* shows more)`,
+  );
+}
+
+/** @returns the address at which testcontainers has found the engine, in the form of DOCKER_HOST, without a password */
+export function getEngineAddress(engine: ContainerRuntimeClient): string {
   const { socketPath, host, port } = engine.container.dockerode.modem as {
     readonly socketPath?: string;
     readonly host?: string;
@@ -190,6 +199,14 @@ export async function removeLabelled(
   await Promise.allSettled(networks.map(({ id }) => dockerode.getNetwork(id).remove()));
   const volumes = things.filter((thing) => thing.kind === 'volume');
   await Promise.allSettled(volumes.map(({ id }) => dockerode.getVolume(id).remove()));
+}
+
+/** With cgroup v1, runc gives up after a moment if a process is in a long system call, and thaws the container. */
+export async function pauseContainer(container: Container, triesLeft = 3): Promise<void> {
+  await container.pause().catch((error: Error) => {
+    if (triesLeft <= 1 || !error.message.includes('unable to freeze')) throw error;
+    return pauseContainer(container, triesLeft - 1);
+  });
 }
 
 /** Removes it at once, with its anonymous volumes. */

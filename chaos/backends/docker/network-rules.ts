@@ -93,6 +93,10 @@ export class NetworkRules {
     return this.#active.size > 0;
   }
 
+  get hasCut(): boolean {
+    return [...this.#active.keys()].some((demand) => demand.cuts !== undefined);
+  }
+
   /** Waits for the nodes that have exited and that their restart policy is bringing back. */
   async awaitRestarts(): Promise<void> {
     await Promise.all(this.#nodes().map(async (node) => node.isUnlisted === true || node.awaitRestart?.()));

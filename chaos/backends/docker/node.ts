@@ -33,7 +33,7 @@ import { changeFiles } from '../state.ts';
 import { runBeside } from './beside.ts';
 import { cloneContainer } from './clone.ts';
 import type { Changes } from './clone.ts';
-import { demultiplexed, executeIn, labelsOf, runOnce } from './engine.ts';
+import { demultiplexed, executeIn, isPodman, labelsOf, pauseContainer, runOnce } from './engine.ts';
 import type { Container, Inspection } from './engine.ts';
 import type { EngineFeatures } from './engine-features.ts';
 import { FAULTS_IMAGE } from './image.ts';
@@ -63,7 +63,6 @@ export interface NodeOptions {
 
 /** The maximum number of commands running at once. The engine cannot cancel a command that has timed out. */
 const COMMANDS_MAX = 16;
-const PAUSE_TRIES = 3;
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
 /** The exit code of a process that SIGKILL ended. */
@@ -270,6 +269,8 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
   /** Collects its output, in case somebody removes the container. @returns how to stop, and whether to keep it */
   async recordLogs(): Promise<(isKept: boolean) => void> {
+    // Podman cannot attach to a container before the owner of its network has started.
+    if (this.networkOwner !== this && (await isPodman(this.modules.engine))) return () => undefined;
     const stream = (await this.#container.attach({ stream: true, stdout: true, stderr: true })) as unknown;
     const chunks: Buffer[] = [];
     const output = (stream as Readable).on('data', (chunk: Buffer) => chunks.push(chunk));
@@ -288,13 +289,15 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return this.#serial.run(async () => {
       await this.#catchUp();
       if (this.#info !== null || this.#isAbandoned) return { launchedAt: this.#launchedAt };
+      this.#refuseStartThroughCut();
       await this.#awaitNetwork();
       const launchedAt = Date.now();
       await this.#container.start().catch(unlessUnchanged);
       this.#restarts = 0;
       // Otherwise it would pass through a cut until its new namespace has the rules.
       const waits = before !== undefined || this.modules.rules.areActive;
-      const isPaused = waits && this.#canPause && (await this.#pause().then(() => true, unlessUnchanged));
+      const isPaused =
+        waits && this.#canPause && (await pauseContainer(this.#container).then(() => true, unlessUnchanged));
       await this.#enter(await this.inspect(), launchedAt);
       if (isPaused) {
         await before?.();
@@ -330,7 +333,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return this.#serial.run(async () => {
       const at = Date.now();
       if (this.#state !== 'running') return at;
-      await (how === 'cgroup' ? this.#pause() : this.inside('kill -STOP -1'));
+      await (how === 'cgroup' ? pauseContainer(this.#container) : this.inside('kill -STOP -1'));
       [this.#state, this.#frozenBy] = ['frozen', how];
       return at;
     });
@@ -446,6 +449,13 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return part;
   }
 
+  /** A node that cannot be paused would run for a moment without its rules, and a checker could blame it for that. */
+  #refuseStartThroughCut(): void {
+    const reason = this.modules.features.missing.freeze;
+    if (reason !== undefined && this.modules.rules.hasCut)
+      throw new FaultError(`${this.name} cannot be started during a partition, because ${reason}`);
+  }
+
   /** The engine starts a container only while the owner of its network runs. Both may be starting now. */
   async #awaitNetwork(): Promise<void> {
     const owner = this.networkOwner;
@@ -479,14 +489,6 @@ export class ContainerNode implements RuledNode, ClusterNode {
       await poll(async () => ((await this.status()).life === life ? null : true), RESTART);
     await this.#catchUp({ isExpected: mayEnd });
     return output;
-  }
-
-  /** With cgroup v1, runc gives up after a moment if a process is in a long system call, and thaws the container. */
-  async #pause(triesLeft = PAUSE_TRIES): Promise<void> {
-    await this.#container.pause().catch((error: Error) => {
-      if (triesLeft <= 1 || !error.message.includes('unable to freeze')) throw error;
-      return this.#pause(triesLeft - 1);
-    });
   }
 
   async #thaw(): Promise<number> {

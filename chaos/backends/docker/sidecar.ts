@@ -49,15 +49,16 @@ export class Sidecar {
   static async start(
     node: string,
     name: string,
-    { Id, NetworkSettings, ResolvConfPath }: Inspection,
+    { Id, State, ResolvConfPath }: Inspection,
     labels: Readonly<Record<string, string>>,
   ): Promise<Sidecar> {
     const { getContainerRuntimeClient } = await import('testcontainers');
     const builder = await faultsContainer();
     if (await isPodman(await getContainerRuntimeClient())) {
       // Podman refuses to join a container that is paused, but it can join the same namespace by its path.
-      builder.withNetworkMode(`ns:${NetworkSettings.SandboxKey}`);
-      builder.withBindMounts([{ source: ResolvConfPath, target: '/etc/resolv.conf', mode: 'ro' }]);
+      builder.withNetworkMode(`ns:/proc/${State.Pid}/ns/net`);
+      if (ResolvConfPath)
+        builder.withBindMounts([{ source: ResolvConfPath, target: '/etc/resolv.conf', mode: 'ro' }]);
     } else {
       builder.withNetworkMode(`container:${Id}`);
     }

@@ -15,6 +15,12 @@ const session = http2.performServerHandshake(transport, {
 session.on('error', () => process.exit(1)).on('close', () => process.exit(0));
 
 session.on('stream', (stream, headers) => {
+  // The client's reset may have arrived together with its request.
+  if (stream.destroyed) {
+    stream.on('error', () => undefined);
+    return;
+  }
+
   const [, host, port] = /^(.*):(\d+)$/.exec(headers[':authority']);
   const socket = net.connect({ host, port: Number(port), allowHalfOpen: true, noDelay: true });
   socket.on('error', (error) => stream.destroy(error));

@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
+import { poll } from '../../core/util/poll.ts';
 import { getTunnelServerArguments, Tunnel } from './tunnel.ts';
 
 let tunnel: Tunnel;
@@ -37,6 +38,10 @@ async function forwardTo(onConnection: (socket: net.Socket) => void): Promise<()
   await tunnel.forward({ host: '127.0.0.1', port });
   const localPort = tunnel.findEndpoint(port)?.port ?? 0;
   return () => net.connect({ host: '127.0.0.1', port: localPort, allowHalfOpen: true });
+}
+
+async function until(isMet: () => boolean): Promise<void> {
+  expect(await poll(async () => isMet() || null, { everyMs: 5, budgetMs: 20_000 })).toBe(true);
 }
 
 const echo = (socket: net.Socket): void => void socket.pipe(socket);
@@ -89,6 +94,27 @@ it('resets its connections when the server dies, and starts another server for t
 
   expect(await once(socket, 'error')).toMatchObject([{ code: 'ECONNRESET' }]);
   expect(await text(connect().end('after'))).toBe('after');
+});
+
+it('keeps other connections when a request and its reset reach the server together', async () => {
+  const connect = await forwardTo(echo);
+  const kept = connect();
+  kept.write('before');
+  await once(kept, 'data');
+  const [server] = tunnelServers;
+
+  // While its input is corked, the server receives nothing, and then everything in one read.
+  server?.stdin?.cork();
+  const dropped = connect().on('error', () => {});
+  await once(dropped, 'connect');
+  await until(() => (server?.stdin?.writableLength ?? 0) > 0);
+  const requestBytes = server?.stdin?.writableLength ?? 0;
+  dropped.resetAndDestroy();
+  await until(() => (server?.stdin?.writableLength ?? 0) > requestBytes);
+  server?.stdin?.uncork();
+
+  expect(await text(kept.end('after'))).toBe('after');
+  expect(tunnelServers).toHaveLength(1);
 });
 
 it('refuses connections after it was closed', async () => {

@@ -19,6 +19,9 @@ export interface ServerStreams {
 /** The memory in MB that one session may use for the data of all its connections. Node's default is 10. */
 const SESSION_MEMORY_MB = 1_000;
 
+/** Connections that may wait to be accepted. With Node's default of 511, a burst from a load test was reset. */
+const BACKLOG = 4_096;
+
 export function getTunnelServerArguments(): readonly string[] {
   // Threads count for the process limit of a side container.
   return [
@@ -49,7 +52,7 @@ export class Tunnel {
       this.#relay(socket, destination).catch(() => reset(socket));
     });
     this.#listenersByPort.set(destination.port, listener);
-    await once(listener.listen(0, '127.0.0.1'), 'listening');
+    await once(listener.listen(0, '127.0.0.1', BACKLOG), 'listening');
   }
 
   /** @param port of a destination. @returns the local end, or undefined if that port is not forwarded */
