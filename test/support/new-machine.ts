@@ -19,7 +19,7 @@ export function openNewMachine(compose: keyof typeof COMPOSE_VERSIONS | 'install
 export function newClone(name: string) {
   const home = newDirectory();
   const cwd = path.join(home, name);
-  execFileSync('git', ['clone', '--quiet', ROOT, cwd]);
+  execFileSync('git', ['-c', 'advice.detachedHead=false', 'clone', '--quiet', ROOT, cwd]);
   const changes = execFileSync('git', ['diff', '--binary', 'HEAD'], { cwd: ROOT, maxBuffer: Infinity });
   execFileSync('git', ['apply', '--allow-empty'], { cwd, input: changes });
   const { PATH = '', NODE_EXTRA_CA_CERTS, TMPDIR } = process.env;

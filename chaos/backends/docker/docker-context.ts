@@ -14,7 +14,7 @@ import { BackendUnavailableError } from '../../core/cluster.ts';
 import { jsonOrText } from '../../core/util/json.ts';
 
 /** The variables that name an engine, for the `docker` command and for testcontainers alike. */
-export interface EngineVariables {
+interface EngineVariables {
   readonly DOCKER_HOST: string;
   readonly DOCKER_TLS_VERIFY?: string;
   readonly DOCKER_CERT_PATH?: string;

@@ -34,7 +34,7 @@ export async function troubleWithDockerHost(
   const address = env['DOCKER_HOST'];
   if (address === undefined || address.trim() === '') return null;
   const origin = context ? `the engine of the Docker context ${context}` : 'DOCKER_HOST';
-  const place = placeOf(address, origin);
+  const place = parseAddress(address, origin);
   if ('what' in place) return place;
   const trouble = await troubleAt(place.options, place.shown, env);
   if (trouble === null) return null;
@@ -65,7 +65,7 @@ export async function troubleHere(env: Env): Promise<EngineTrouble> {
 type Place = Pick<RequestOptions, 'socketPath' | 'host' | 'port'>;
 
 /** Parses an address, or says what is wrong with it. Messages never include its password. */
-function placeOf(
+function parseAddress(
   address: string,
   origin: string,
 ): { readonly options: Place; readonly shown: string } | EngineTrouble {

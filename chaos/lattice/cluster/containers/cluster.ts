@@ -147,7 +147,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     const waitsForHealth = !(await isPodman(this.engine));
     await this.up({
       files,
-      override: this.#overrideOf(files, waitsForHealth ? EARLY_CHECKS : undefined),
+      override: this.#createOverride(files, waitsForHealth ? EARLY_CHECKS : undefined),
       // Every variable of the file is set, so that neither the user's shell nor a .env changes the run.
       env: {
         AETHEL_TAG: this.image.split(':')[1] ?? '',
@@ -234,7 +234,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   }
 
   /** All that the lab adds to the compose file: its labels, earlier health checks, and what the caller asked for. */
-  #overrideOf(files: readonly string[], healthcheck: object | undefined) {
+  #createOverride(files: readonly string[], healthcheck: object | undefined) {
     const { env: environment = {}, prepare } = this.#options;
     const labels = labelsOf(this.runId);
     const parts = files.map((file) => parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>);
