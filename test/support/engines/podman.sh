@@ -20,7 +20,8 @@ for i in "\${!words[@]}"; do
   config=\${words[i + 1]}/config.json
   changed=\$("$prefix/bin/jq" 'del(.linux.resources)' "\$config") && echo "\$changed" >"\$config"
 done
-exec "$prefix/bin/crun" "\$@"
+# This build names its libraries by the original path of the prefix.
+LD_LIBRARY_PATH=$prefix/lib exec "$prefix/bin/crun" "\$@"
 TEXT
 chmod 755 /run/bin/crun-without-limits
 
