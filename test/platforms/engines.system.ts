@@ -161,7 +161,8 @@ function useMachine(kind: string, variables: NodeJS.ProcessEnv = {}) {
     home = clone.home;
     // A copy is much faster than `npm ci`, which node-versions.system.ts tests.
     execFileSync('cp', ['--archive', '--reflink=auto', path.join(ROOT, 'node_modules'), cwd]);
-    const PODMAN_PREFIX = kind === 'podman' ? installCondaPackages(PODMAN_PACKAGES) : '';
+    // Podman's user cannot enter the home of root.
+    const PODMAN_PREFIX = kind === 'podman' ? installCondaPackages(PODMAN_PACKAGES, '/var/cache') : '';
     const PATH = `${path.dirname(process.execPath)}:${env.PATH}`;
 
     const options = { cwd, env: { ...env, ...variables, PATH, PODMAN_PREFIX, ENGINE_KIND: kind } };

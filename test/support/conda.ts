@@ -15,8 +15,11 @@ export function condaFile(spec: string, file: string): string {
 }
 
 /** @returns the directory of an environment with these packages, which are installed at the first call */
-export function installCondaPackages(specs: readonly string[]): string {
-  const prefix = path.join(homedir(), '.cache', 'aethel', specs.join('_').replaceAll('=', '-'));
+export function installCondaPackages(
+  specs: readonly string[],
+  cache = path.join(homedir(), '.cache'),
+): string {
+  const prefix = path.join(cache, 'aethel', specs.join('_').replaceAll('=', '-'));
   const installed = path.join(prefix, '.installed');
   if (!existsSync(installed)) {
     const args = [

@@ -1,15 +1,12 @@
 # shellcheck shell=bash disable=SC2154
 # Rootless Podman behind its Docker-compatible socket, with Docker's own command line and Compose as clients.
-# PODMAN_PREFIX is a conda environment with podman and its helpers. It also needs Debian's uidmap, catatonit and
-# nftables. ../new-engine.sh sources this file.
+# PODMAN_PREFIX is a conda environment with podman and its helpers, which every user may read. It also needs Debian's
+# uidmap, catatonit and nftables. ../new-engine.sh sources this file.
 
 # shellcheck source=/dev/null
 source "$engines/unprivileged-user.sh"
 
-# The prefix may be in root's home, which the user cannot enter.
-prefix=$directory/podman
-mkdir "$prefix"
-mount --bind "$PODMAN_PREFIX" "$prefix"
+prefix=$PODMAN_PREFIX
 
 # This machine binds the controllers to cgroup v1, so that a rootless container can have no limits.
 cat >/run/bin/crun-without-limits <<TEXT
@@ -20,8 +17,7 @@ for i in "\${!words[@]}"; do
   config=\${words[i + 1]}/config.json
   changed=\$("$prefix/bin/jq" 'del(.linux.resources)' "\$config") && echo "\$changed" >"\$config"
 done
-# This build names its libraries by the original path of the prefix.
-LD_LIBRARY_PATH=$prefix/lib exec "$prefix/bin/crun" "\$@"
+exec "$prefix/bin/crun" "\$@"
 TEXT
 chmod 755 /run/bin/crun-without-limits
 
