@@ -61,7 +61,8 @@ function changing(name: StateChange, { label, base, means, proof, holds }: Chang
     destroysState: base === kill,
     docs: { does: `As \`${base.name}\`, and ${means}.`, proof },
     examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-    whyNot: (spec, cluster) => base.whyNot?.(spec, cluster) ?? null,
+    // A backup freezes the node, and there is no restore without a backup.
+    whyNot: (spec, cluster) => (name === 'wipe' ? null : (freeze.whyNot?.(spec, cluster) ?? null)),
     make: (spec, cluster) => {
       const affected = cluster.nodes.filter((node) => spec.nodes.includes(node.name));
       return onTopOf(base.make(spec, cluster), {
