@@ -134,7 +134,9 @@ export class MountCopier implements Copier {
 
     // Without the dot, tar would take a name that begins with @ for another archive.
     const name = `./${path.basename(source)}`;
-    const tarball = createTarball({ cwd: path.dirname(source), filter: isCopyable, strict: true }, [name]);
+    // If tar reads several files at once, it sometimes never finishes a directory with hard links.
+    const options = { cwd: path.dirname(source), filter: isCopyable, strict: true, jobs: 1 };
+    const tarball = createTarball(options, [name]);
     const { promise: unreadable, reject } = Promise.withResolvers<never>();
     const body = Readable.from(tarball, { objectMode: false }).on('error', reject);
     await Promise.race([helper.putArchive(body, { path: '/mnt', abortSignal: signal }), unreadable]);
