@@ -354,6 +354,8 @@ export interface NodeStatus {
   readonly peers: readonly PeerStatus[];
   /** the members that count for `w=` */
   readonly members: Omit<MembersReport, 'reachable' | 'suspects'>;
+  /** the local health multiplier, 1 to 9; see protocol/local-health.ts */
+  readonly localHealth: number;
   readonly conditions: readonly Condition[];
 }
 

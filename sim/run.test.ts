@@ -135,6 +135,20 @@ describe('a simulated cluster', () => {
     victim.force(null);
     expect(world.runUntil(() => modeOf(victim) === 'P2P', world.now + 1_000)).toBe(true);
   });
+
+  it('polls every member over HTTP, and keeps its mode, when it gets auto although no mode is forced', () => {
+    const { world, hosts, victim } = steady(3);
+    world.runTo(world.now + 3_000);
+    const getHeardTimes = () => victim.core.peers().map(({ http }) => http.heardAt ?? 0);
+    const heardBefore = getHeardTimes();
+    const switchesBefore = modeSwitches(hosts);
+
+    victim.force(null);
+    world.runTo(world.now + 100);
+
+    expect(getHeardTimes().map((at, i) => at > (heardBefore[i] ?? Infinity))).toEqual([true, true]);
+    expect(modeSwitches(hosts)).toBe(switchesBefore);
+  });
 });
 
 describe('forced modes under writes', () => {

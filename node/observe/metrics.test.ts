@@ -222,6 +222,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
       zones: [{ name: 'b', counted: 1, reachable: 0 }],
       absent: [silent(9), silent(null)],
     },
+    localHealth: 1,
     conditions: [],
   };
 }

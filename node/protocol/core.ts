@@ -166,10 +166,17 @@ export class Core implements ReadView {
       case 'twin':
         return this.#twin.meet(input);
       case 'force':
-        this.#mode.force(input.mode);
-        this.#step.emit({ type: 'forced', mode: input.mode });
-        return this.#contact.serveAll();
+        return this.#force(input);
     }
+  }
+
+  /** A node that already chooses its lung has nothing to change, so it refreshes the evidence for its choice. */
+  #force({ mode }: Of<'force'>): void {
+    const staysAutomatic = mode === null && this.mode().forced === null;
+    this.#mode.force(mode);
+    this.#step.emit({ type: 'forced', mode });
+    this.#contact.serveAll();
+    if (staysAutomatic) this.#contact.pollAll();
   }
 
   #start({ loss, isJoining }: Of<'start'>): void {
@@ -445,7 +452,6 @@ export class Core implements ReadView {
     return this.#initialSync.told;
   }
 
-  /** The local health multiplier, 1 to 9. @param now ms, monotonic */
   healthAt(now: number): number {
     return this.#step.health.multiplierAt(now, this.#contact.cadence.dueAt);
   }

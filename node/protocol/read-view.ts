@@ -18,6 +18,8 @@ export interface ReadView {
   mode(): ModeReport;
   /** Whether this node may stamp writes. */
   clock(): ClockReport;
+  /** The local health multiplier, 1 to 9. @param now ms, monotonic */
+  healthAt(now: number): number;
   /** Who counts for `w=`, and who is silent now: longest silent first. */
   members(): MembersReport;
   /** The zone that this node or another has; null: none that is known. */

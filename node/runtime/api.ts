@@ -270,6 +270,7 @@ export class Api implements LatticeApi {
         .peers()
         .map((peer) => peerStatus(peer, core.zoneOf(peer.id), surroundings.urlOf(peer.id), now)),
       members: core.members(),
+      localHealth: core.healthAt(now),
       conditions: this.conditions(),
     };
   }

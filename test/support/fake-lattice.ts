@@ -247,6 +247,7 @@ export class FakeLattice implements LatticeApi {
         zones: [],
         absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, heardAtMs: 1, countsUntilMs: 2 }],
       },
+      localHealth: 1,
       conditions: this.conditions(),
     };
   }

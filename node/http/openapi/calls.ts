@@ -254,7 +254,9 @@ export const CALLS: readonly Call[] = [
     id: 'switchLung',
     tag: 'Operators',
     summary: 'Force a lung, or let the node choose again',
-    description: 'For operators. The choice holds until the next call or a restart.',
+    description:
+      'For operators. The choice holds until the next call or a restart. With `auto`, a node that already chooses ' +
+      'its lung polls all members over HTTP at once, so that its status shows whether that lung works now.',
     query: schemas.SwitchQuery,
     answers: { 200: schemas.SwitchResponse },
     problems: [...GUARDED, 'internal'],

@@ -48,6 +48,7 @@ export function statusView(status: NodeStatus): StatusResponse {
       http: linkView(peer.http),
       merkle_root: peer.root,
     })),
+    local_health: Math.round(100 * status.localHealth) / 100,
     warnings: warningsView(status.conditions),
     conditions: status.conditions.map(({ blocksReadiness, ...rest }) => ({
       ...rest,

@@ -155,6 +155,12 @@ export const StatusResponse = z.object({
     .describe('Limit of `store_bytes`. Writes beyond it are answered with 507. Null: the disk is the limit.'),
   peers: z.array(PeerStatusResponse).describe('Every member that this node knows.'),
   members: MembersResponse.optional(),
+  local_health: z
+    .number()
+    .optional()
+    .describe(
+      'The factor by which the node lengthens its timeouts because its own timers are late: 1 (none) to 9.',
+    ),
   conditions: z
     .array(
       z.object({

@@ -318,6 +318,11 @@ export class Contact {
     for (const id of this.#peers.ids()) this.#serve(id);
   }
 
+  /** Polls every member over HTTP now, although gossip may reach the member and its next poll is not due. */
+  pollAll(): void {
+    for (const id of this.#peers.ids()) if (!this.#polls.isUnderWay(id)) this.#polls.poll(id, false);
+  }
+
   /** Ends every connection to an outsider, and forgets it. @returns whether it had an HTTP link */
   expel(id: NodeId): boolean {
     const { step } = this.#modules;
