@@ -25,6 +25,8 @@ export interface Checking {
   add(op: Op): void;
   /** Called once, after the last operation, unless the checker says that it may be asked earlier. */
   verdict(): Finding;
+  /** false: the history has no occasion for the claim, so the checker gives no result instead of an empty pass */
+  applies?(): boolean;
 }
 
 export interface Finding {
@@ -124,7 +126,9 @@ export class CheckerSet {
   /** One for each checker, also if it has judged several chapters. */
   verdicts(): readonly CheckResult[] {
     const isSimulated = this.#run?.value.backend === 'simulated';
-    const able = this.#running.filter(({ checker }) => !isSimulated || checker.needsRealNodes !== true);
+    const able = this.#running
+      .filter(({ checker }) => !isSimulated || checker.needsRealNodes !== true)
+      .filter(({ checking }) => checking.applies?.() ?? true);
     return Array.from(Map.groupBy(able, ({ checker }) => checker.name).values(), (all) =>
       all.map(resultOf).reduce(together),
     );

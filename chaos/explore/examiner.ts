@@ -27,7 +27,18 @@ export interface ExaminerOptions<Step, Attempt> {
 }
 
 /** A busy machine can make these fail, so they count only if they fail again. */
-export const OF_TIME = ['recovery', 'limits', 'availability', 'carried', 'mode-honesty', 'mode-traffic'];
+export const OF_TIME = [
+  'recovery',
+  'limits',
+  'availability',
+  'carried',
+  'mode-honesty',
+  'mode-traffic',
+  'lungs-recover',
+  'writes-recover',
+  'health-recovers',
+  'pools-recover',
+];
 /** The checkers that are not about data, the most telling first. */
 export const OF_LIVENESS = ['stays-up', ...OF_TIME];
 export const RELIABLE_SHARE = 0.8;

@@ -82,6 +82,16 @@ export const OBSERVED = {
   /** the operator forces a lung, or returns to automatic (null) */
   force: observation('force', lung.nullable()),
   probe: observation('probe', Probe),
+  /** one part of the audit after a recovery: what was still wrong at its time limit; empty: nothing */
+  audit: eventType(
+    'lattice',
+    'audit',
+    z.strictObject({
+      check: ShortText,
+      from: z.number(),
+      problems: z.array(z.strictObject({ node: ShortText, what: LongText })).readonly(),
+    }),
+  ),
   /** how many seeds of the simulator were played, and those that failed; `promise` null: something has thrown */
   swarm: eventType(
     'lattice',

@@ -62,6 +62,16 @@ export const TRANSLATIONS: Translations = {
     'sorteia 80 clusters, cada um com um minuto de falhas aleatórias: todos cumprem as promessas',
   'simulated clusters keep their promises under random faults':
     'clusters simulados cumprem as promessas sob falhas aleatórias',
+  'a removed cluster key stays refused on both lungs':
+    'uma chave de cluster removida continua recusada nos dois pulmões',
+  'after a recovery, every pair of nodes communicates on each lung':
+    'depois de uma recuperação, cada par de nós se comunica pelos dois pulmões',
+  'after a recovery, a write with w=all succeeds on every node':
+    'depois de uma recuperação, uma escrita com w=all tem sucesso em todo nó',
+  'after a recovery, every node is ready, and its local health is normal':
+    'depois de uma recuperação, todo nó está pronto, e sua saúde local é normal',
+  'after a recovery, no node keeps more connections than its pools allow':
+    'depois de uma recuperação, nenhum nó mantém mais conexões do que seus pools permitem',
   'member revoked': 'membro revogado',
   'non-members are rejected': 'quem não é membro é recusado',
   'sync_mode names the lung that carries data': 'sync_mode indica o pulmão que transporta os dados',

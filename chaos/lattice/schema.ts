@@ -1,6 +1,7 @@
 /** What the lattice adds to the scenario format: its nodes, its workloads, its faults and its settings. */
 import type { TargetSchema, Workload } from '../plugin.ts';
 import { actionsWorkload, problemOfActions } from './actions.ts';
+import { auditWorkload } from './audit/workload.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
 import { ledgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
@@ -28,6 +29,7 @@ export function workloadsOf(ledger?: string): readonly Workload[] {
     storeWorkload,
     requestsWorkload,
     lungsWorkload,
+    auditWorkload,
     actionsWorkload,
     ledgerWorkload(ledger),
     swarmWorkload,

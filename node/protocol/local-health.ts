@@ -53,6 +53,7 @@ export class LocalHealth {
 
   /** The multiplier between two steps. It includes a delay that no step has seen yet. */
   multiplierAt(now: number, dueAt: number): number {
+    // mutation point: fade-health
     const faded = (this.#multiplier - 1) * 2 ** (((this.#lastAt ?? now) - now) / HALF_LIFE_MS);
     return 1 + Math.min(SCORE_MAX, Math.max(faded, (now - dueAt) / LATE_MS_PER_POINT));
   }

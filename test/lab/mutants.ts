@@ -264,6 +264,56 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'revoked-stays-out',
   },
   {
+    name: 'accepts every cluster key that it ever had',
+    promise: 'P6',
+    edits: [
+      {
+        point: 'member-keys',
+        code: () => `
+          const known = new Set<Uint8Array>();
+          const psks = (): readonly Uint8Array[] => {
+            for (const { psk } of acceptedOf(keys())) known.add(psk);
+            return [...known];
+          };`,
+      },
+    ],
+    scenario: 'new-key',
+    caughtBy: 'removed-keys-stay-out',
+  },
+  {
+    name: 'w=all goes on waiting for a revoked member',
+    promise: 'P2',
+    edits: [{ point: 'dismiss-members', code: () => '' }],
+    scenario: 'revocation',
+    caughtBy: 'writes-recover',
+  },
+  {
+    name: 'stops polling a member over HTTP after one poll has failed',
+    promise: 'P4',
+    edits: [{ point: 'may-poll', code: (it) => `${it} if (detector.failures(id, 'http') > 0) return;` }],
+    scenario: 'halves',
+    caughtBy: 'lungs-recover',
+  },
+  {
+    name: 'keeps its long timeouts for ever after a freeze',
+    promise: 'P4',
+    edits: [{ point: 'fade-health', code: () => 'const faded = this.#multiplier - 1;' }],
+    scenario: 'restarts',
+    caughtBy: 'health-recovers',
+  },
+  {
+    name: 'leaves a connection open after each request over HTTP',
+    promise: 'P4',
+    edits: [
+      {
+        point: 'http-pool',
+        code: () => 'httpAgent: Reflect.construct(endpoint.agent.constructor, [{ keepAlive: true }]),',
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'pools-recover',
+  },
+  {
     name: 'checks no signature',
     promise: 'P6',
     edits: [{ point: 'check-signature', code: () => 'return true;' }],

@@ -32,7 +32,7 @@ export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePrepa
   const origins = specs.map((spec) => (spec.kind === upgrade.name ? spec['from'] : undefined));
   return {
     ...preparationFor(LATTICE_FAULTS, specs),
-    guests: specs.some(({ kind }) => kind === liar.name || kind === revocation.name),
+    guests: specs.some(({ kind }) => kind === liar.name),
     failpoints: specs.some(({ kind }) => kind === failpoint.name),
     firstImage: origins.find((from) => typeof from === 'string'),
   };

@@ -1,18 +1,22 @@
 /**
  * Gives the whole cluster a new key while it runs, as an operator does: add the new key, use it, and remove the old one
- * when the fault is lifted. No node may be disturbed by it.
+ * when the fault is lifted. No node may be disturbed by it. The lab's own handshakes show which keys a node accepts.
  */
-import { poll, StepFault } from '../../plugin.ts';
-import type { Check, ClusterNode, FaultKind, FaultSpec } from '../../plugin.ts';
+import { setTimeout as delay } from 'node:timers/promises';
+import { FaultError, poll, StepFault } from '../../plugin.ts';
+import type { Check, FaultKind, FaultSpec } from '../../plugin.ts';
+import { readClusterKeys } from '../cluster/cluster-keys.ts';
+import { sendHandshake } from '../cluster/http-lung-client.ts';
+import { getExclusions } from './exclusions.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
 /** Nodes check the key file once a second; a busy machine may take longer. */
-const READ_BUDGET_MS = 10_000;
-const LOOK_EVERY_MS = 100;
-/** The node's log line after each change. */
-const CHANGED = 'The cluster keys have changed';
-const FINGERPRINT = /^[0-9a-f]{4}-[0-9a-f]{4}/gm;
+const READ_PATIENCE = { everyMs: 100, budgetMs: 10_000 };
+/** No handshake shows which of two accepted keys a node dials with, so that step gets two checks of the file. */
+const USE_MS = 2_000;
+const ACCEPTED = 200;
+const REFUSED = 401;
 
 export const newKey: FaultKind<FaultSpec, OwnCluster> = {
   name: 'new-key',
@@ -21,45 +25,63 @@ export const newKey: FaultKind<FaultSpec, OwnCluster> = {
   effect: 'links',
   docs: {
     does: 'The commands `key add`, `key use` and `key remove` change the file that all nodes read.',
-    proof: 'Each node logs that it uses the new key, and then that it accepts no other one.',
+    proof:
+      'Each running node accepts a handshake with the new key, and in the end refuses one with the old key.',
   },
   examples: () => ({ 'all nodes': {} }),
   whyNot: whyNotOwn,
-  make: (_, cluster) => changedKey(cluster),
+  make: (_, cluster) => createKeyChange(cluster),
 };
 
-function changedKey(cluster: OwnCluster): StepFault {
-  let keys: readonly string[] = [];
-  const checks = (): Promise<readonly Check[]> =>
-    Promise.all(
-      cluster.nodes.map(async (node) => ({
-        claim: `${node.name} has read that these keys are valid: ${keys.join(', ')}`,
-        holds: await hasRead(node, keys),
+function createKeyChange(cluster: OwnCluster): StepFault {
+  let change: { readonly oldKey: Buffer; readonly newKey: Buffer } | null = null;
+  let mayRemoveAt = 0;
+
+  /** A node that is down or frozen reads the file when it runs again, and the audit then tries the old key there. */
+  const checkKeys = async (oldKeyStatus: number): Promise<readonly Check[]> => {
+    const keys = change;
+    if (keys === null) return [{ claim: 'a new key was added', holds: false }];
+    const running = cluster.nodes.filter(({ state }) => state === 'running');
+    const verb = oldKeyStatus === ACCEPTED ? 'accepts' : 'refuses';
+    return Promise.all(
+      running.map(async ({ name, url }) => ({
+        claim: `${name} accepts the new key, and ${verb} the old key`,
+        holds:
+          (await sendHandshake(url, keys.newKey)) === ACCEPTED &&
+          (await sendHandshake(url, keys.oldKey)) === oldKeyStatus,
       })),
     );
-  const change = async (step: 'add' | 'use' | 'remove'): Promise<void> => {
-    keys = (await cluster.administer('key', step)).match(FINGERPRINT) ?? [];
-    await poll(async () => ((await checks()).every(({ holds }) => holds) ? true : null), {
-      everyMs: LOOK_EVERY_MS,
-      budgetMs: READ_BUDGET_MS,
-    });
   };
+  const waitForNodes = async (oldKeyStatus: number): Promise<readonly Check[]> => {
+    let checks: readonly Check[] = [];
+    await poll(async () => {
+      checks = await checkKeys(oldKeyStatus);
+      return checks.every(({ holds }) => holds) || null;
+    }, READ_PATIENCE);
+    return checks;
+  };
+
   return new StepFault({
     name: 'new-key',
     means: 'key add, then key use: all nodes change to a new cluster key',
     inject: async () => {
-      await change('add');
-      await change('use');
-    },
-    inForce: checks,
-    lift: () => change('remove'),
-    healed: checks,
-  });
-}
+      await cluster.administer('key', 'add');
+      const { used, accepted } = await readClusterKeys(cluster);
+      if (accepted === null) throw new FaultError('key add has not added a key');
+      change = { oldKey: used, newKey: accepted };
+      await waitForNodes(ACCEPTED);
 
-/** Whether the last change in its log names these keys and no others. */
-async function hasRead(node: ClusterNode, keys: readonly string[]): Promise<boolean> {
-  const last = (await node.logs()).split('\n').findLast((line) => line.includes(CHANGED)) ?? '';
-  const said = last.slice(last.indexOf(CHANGED)).match(/[0-9a-f]{4}-[0-9a-f]{4}/g) ?? [];
-  return keys.length > 0 && said.join() === keys.join();
+      await cluster.administer('key', 'use');
+      mayRemoveAt = performance.now() + USE_MS;
+    },
+    inForce: () => waitForNodes(ACCEPTED),
+    lift: async () => {
+      if (change === null) return;
+      await delay(Math.max(0, mayRemoveAt - performance.now()));
+      await cluster.administer('key', 'remove');
+      await waitForNodes(REFUSED);
+      getExclusions(cluster).removedKeys.push(change.oldKey);
+    },
+    healed: () => waitForNodes(REFUSED),
+  });
 }

@@ -1,18 +1,29 @@
 /**
- * An extra member joins, and the operator revokes it. It ignores that, so only the other members keep it out. The fault
- * affects no honest node. Lifting it stops the extra member.
+ * An extra member joins and is killed, and the operator revokes it while it is down. The member then runs again with
+ * its old store until the end of the run. It never learns of the revocation, so only the other members keep it out.
+ * The fault affects no honest node, and lifting it changes nothing.
  */
-import { poll, StepFault } from '../../plugin.ts';
+import { identityFromSeed } from '../../../node/protocol/state/signature.ts';
+import { FaultError, poll, StepFault } from '../../plugin.ts';
 import type { Check, FaultKind, FaultSpec } from '../../plugin.ts';
 import { asking, START_ANSWER_LIMIT_MS } from '../cluster/ask-node.ts';
 import type { LatticeClient } from '../cluster/client.ts';
+import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
+import { requestRootAs } from '../cluster/http-lung-client.ts';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
+import { getExclusions, listKnownMembers } from './exclusions.ts';
+import type { RevokedMember } from './exclusions.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
 /** The newcomer must first fetch the store. On a busy machine and with small pages, that took over 30 s. */
 const JOIN = { everyMs: 250, budgetMs: 180_000 };
+/** A revocation reaches connected members at once, and their grace period for the member ends soon after. */
+const SPREAD = { everyMs: 100, budgetMs: 5_000 };
+
+/** Numbers the extra members, because revocations may overlap. */
+let extraMemberCount = 0;
 
 export const revocation: FaultKind<FaultSpec, OwnCluster> = {
   name: 'revocation',
@@ -20,60 +31,120 @@ export const revocation: FaultKind<FaultSpec, OwnCluster> = {
   fields: {},
   effect: 'none',
   docs: {
-    does: 'An extra node joins, and is revoked. It ignores that.',
+    does: 'An extra node joins, and is revoked while it is down. It then runs unchanged until the run ends.',
     proof: 'It had a link on each lung and exchanged writes with a member. The revocation was accepted.',
   },
   examples: () => ({ 'an extra member': {} }),
   whyNot: whyNotOwn,
-  make: (_, cluster) => revoked(cluster),
+  make: (_, cluster) => createRevocation(cluster),
 };
 
-function revoked(cluster: OwnCluster): StepFault {
-  const { apiToken, bank } = cluster;
-  let guest: LatticeNode | null = null;
+/** The keys that a revoked member writes begin with `own`, and those that it must never get begin with `secret`. */
+export function getKeyPrefixes({ node }: RevokedMember): { readonly own: string; readonly secret: string } {
+  const prefix = `${TRIAL_KEYS}revocation/${node.name}`;
+  return { own: `${prefix}/own/`, secret: `${prefix}/secret/` };
+}
+
+/** Whether every node responds, and has dropped the revoked member. Until then, a node may rightly serve the member. */
+export async function isDroppedByAll(cluster: OwnCluster, { identity }: RevokedMember): Promise<boolean> {
+  if (cluster.nodes.some(({ state }) => state !== 'running')) return false;
+  const statuses = await Promise.all(
+    cluster.nodes.map((node) => query(cluster, node, (client) => client.status())),
+  );
+  return statuses.every((status) => status !== null && !listKnownMembers(status).includes(identity.id));
+}
+
+function createRevocation(cluster: OwnCluster): StepFault {
   const checks: Check[] = [];
-  const ask = <T>({ url }: LatticeNode, question: (client: LatticeClient) => Promise<T>): Promise<T | null> =>
-    asking({ url, apiToken }, question, START_ANSWER_LIMIT_MS).catch(() => null);
-  const reaches = async (from: LatticeNode, to: LatticeNode): Promise<boolean> => {
-    const [key, value] = [`${TRIAL_KEYS}revocation/before`, `${from.name} ${Date.now()}`];
-    await poll(async () => (await ask(from, (one) => one.put(key, value)))?.outcome === 'ok' || null, JOIN);
-    return (
-      (await poll(async () => (await ask(to, (one) => one.get(key)))?.value === value || null, JOIN)) ?? false
-    );
-  };
-  /** With an operator's key, one member tells the others. */
-  const revoke = async (id: string, members: readonly LatticeNode[]): Promise<boolean> => {
-    if (bank !== null) return bank.tell('revoke', [id], members.slice(0, 1));
-    const request = { path: '/api/lattice/members', body: JSON.stringify({ word: 'revoke', members: [id] }) };
-    const answers = await Promise.all(members.map((node) => ask(node, (client) => client.send(request))));
-    return answers.every((answer) => answer?.status === 200);
-  };
   return new StepFault({
     name: 'revocation',
-    means: 'an extra member joins, is revoked, and ignores that',
+    means: 'an extra member joins, is revoked while it is down, and runs again',
     inject: async () => {
-      const members = cluster.nodes.filter(({ state }) => state === 'running');
-      const extra = (guest = await cluster.grow({ program: 'chaos/lattice/byzantine/stubborn.ts', env: {} }));
-      const [member = extra] = members;
-      const hasExchanged = (await reaches(extra, member)) && (await reaches(member, extra));
-      const linkedId = async (): Promise<string | null> => {
-        const status = await ask(extra, (client) => client.status());
-        const isLinked = status?.peers.some(
-          ({ p2p, http }) => p2p.state === 'alive' && http.state === 'alive',
-        );
-        return isLinked === true ? (status?.peer_id ?? null) : null;
-      };
-      const id = await poll(linkedId, JOIN);
-      checks.push(
-        { claim: `${extra.name} has exchanged writes with ${member.name}`, holds: hasExchanged },
-        { claim: `${extra.name} had a link on each lung`, holds: id !== null },
-        { claim: `${extra.name} is revoked`, holds: id !== null && (await revoke(id, members)) },
-      );
+      extraMemberCount += 1;
+      const node = await cluster.startDetached(`revoked${extraMemberCount}`);
+      const seed = Buffer.from(await node.onState('base64 <identity.key'), 'base64');
+      const extra = { node, identity: identityFromSeed(seed) };
+      await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
+      checks.push(...(await checkMembership(cluster, extra)));
+
+      await node.kill();
+      const isRevoked = await revoke(cluster, extra);
+      checks.push({ claim: `${node.name} is revoked`, holds: isRevoked });
+      if (!isRevoked) return;
+
+      getExclusions(cluster).revokedMembers.push(extra);
+      // If a node is down or cut off, it cannot know of the revocation yet. The next audit then starts the member.
+      if (await poll(async () => (await isDroppedByAll(cluster, extra)) || null, SPREAD)) {
+        await node.start();
+        await writeForbiddenKeys(cluster, extra);
+      }
     },
     inForce: async () => checks,
-    lift: async () => {
-      if (guest !== null) await cluster.shrink();
-    },
-    healed: async () => [{ claim: 'the revoked member is gone', holds: guest?.state !== 'running' }],
+    lift: async () => undefined,
+    healed: async () => [{ claim: 'a revocation is permanent, so there is nothing to lift', holds: true }],
   });
+}
+
+/** Shows that everything worked before the revocation that must fail after it. */
+async function checkMembership(
+  cluster: OwnCluster,
+  { node, identity }: RevokedMember,
+): Promise<readonly Check[]> {
+  const member = findRunningNode(cluster);
+  const hasExchanged = (await replicates(cluster, node, member)) && (await replicates(cluster, member, node));
+  const isLinked = await poll(async () => {
+    const status = await query(cluster, node, (client) => client.status());
+    return status?.peers.some(({ p2p, http }) => p2p.state === 'alive' && http.state === 'alive') || null;
+  }, JOIN);
+  const isServed = await poll(async () => {
+    const { used } = await readClusterKeys(cluster);
+    return (await requestRootAs(identity, findRunningNode(cluster).url, used)) === 200 || null;
+  }, SPREAD);
+  return [
+    { claim: `${node.name} has exchanged writes with ${member.name}`, holds: hasExchanged },
+    { claim: `${node.name} had a link on each lung`, holds: isLinked !== null },
+    { claim: `a member served the lab under the identity of ${node.name}`, holds: isServed !== null },
+  ];
+}
+
+async function replicates(cluster: OwnCluster, from: LatticeNode, to: LatticeNode): Promise<boolean> {
+  const key = `${TRIAL_KEYS}revocation/before/${from.name}/${to.name}`;
+  const write = () => query(cluster, from, (client) => client.put(key, true));
+  const read = () => query(cluster, to, (client) => client.get(key));
+  await poll(async () => (await write())?.outcome === 'ok' || null, JOIN);
+  return (await poll(read, JOIN)) !== null;
+}
+
+/** With an operator's key, one member tells the others. Without it, the operator must tell each member. */
+async function revoke(cluster: OwnCluster, { identity: { id } }: RevokedMember): Promise<boolean> {
+  if (cluster.bank !== null) return cluster.bank.tell('revoke', [id], [findRunningNode(cluster)]);
+
+  const request = { path: '/api/lattice/members', body: JSON.stringify({ word: 'revoke', members: [id] }) };
+  const running = cluster.nodes.filter(({ state }) => state === 'running');
+  const responses = await Promise.all(
+    running.map((node) => query(cluster, node, (client) => client.send(request))),
+  );
+  return responses.every((response) => response?.status === 200);
+}
+
+/** Gives both sides something to leak during the rest of this round. Each audit writes further keys. */
+async function writeForbiddenKeys(cluster: OwnCluster, revoked: RevokedMember): Promise<void> {
+  const { own, secret } = getKeyPrefixes(revoked);
+  await query(cluster, revoked.node, (client) => client.put(`${own}first`, true));
+  await query(cluster, findRunningNode(cluster), (client) => client.put(`${secret}first`, true));
+}
+
+function findRunningNode({ nodes }: OwnCluster): LatticeNode {
+  const node = nodes.find(({ state }) => state === 'running');
+  if (node === undefined) throw new FaultError('a revocation needs a node that runs');
+  return node;
+}
+
+/** @returns null if the node does not respond */
+function query<T>(
+  { apiToken }: OwnCluster,
+  { url }: LatticeNode,
+  send: (client: LatticeClient) => Promise<T>,
+): Promise<T | null> {
+  return asking({ url, apiToken }, send, START_ANSWER_LIMIT_MS).catch(() => null);
 }

@@ -4,7 +4,7 @@
 import { allOrFirstError } from '../../plugin.ts';
 import type { Claims, Injection } from '../../plugin.ts';
 import { BUDGETS_MS } from '../budgets.ts';
-import { ask } from './probes/probe.ts';
+import { forgetDeparted } from '../departed-members.ts';
 import type { ProbeSteps } from './probes/probe.ts';
 import { beginProbes } from './probes/table.ts';
 import { settle } from './settle.ts';
@@ -89,26 +89,4 @@ async function writeLast(
 
 async function perform(probes: readonly ProbeSteps[], step: keyof ProbeSteps): Promise<void> {
   await Promise.all(probes.map(async (probe) => probe[step]?.()));
-}
-
-/**
- * A wiped node has a new identity, and a guest is gone for good. Until an operator has the others forget such members,
- * `w=all` and the purge of tombstones wait for them.
- */
-async function forgetDeparted(context: Context): Promise<void> {
-  const { cluster, members } = context;
-  if (cluster.backend === 'simulated') return;
-  const statuses = await Promise.all(members.map(({ client }) => client.status().catch(() => null)));
-  if (statuses.includes(null)) return;
-  const present = new Set(statuses.map((status) => status?.peer_id));
-  await Promise.all(
-    members.map(async (member, i) => {
-      const known = [...(statuses[i]?.peers ?? []), ...(statuses[i]?.members?.absent ?? [])];
-      const departed = [...new Set(known.map(({ peer_id: id }) => id))].filter((id) => !present.has(id));
-      if (departed.length === 0) return;
-      const body = JSON.stringify({ word: 'forget', members: departed });
-      await (cluster.bank?.tell('forget', departed, [member.node]) ??
-        ask(context, member, '/api/lattice/members', { method: 'POST', body }));
-    }),
-  );
 }

@@ -1,7 +1,5 @@
 /** The network between the nodes, for the lab's eavesdropper and intruder: captures traffic, and dials ports. */
-import { readFile } from 'node:fs/promises';
 import net from 'node:net';
-import path from 'node:path';
 import { HTTP_PORT, P2P_PORT } from '../cluster/ports.ts';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import type { ProcessCluster } from '../cluster/processes/cluster.ts';
@@ -76,17 +74,6 @@ base64 -d <<<"$1" >&3; timeout ${ANSWER_SECONDS} head -c ${wanted} <&3 | base64 
     });
     socket.on('error', () => undefined).on('close', () => resolve(answer.subarray(0, wanted)));
   });
-}
-
-/** The key that the members use now. */
-export async function clusterKeyOf(
-  cluster: ContainerCluster | ProcessCluster,
-  node: string,
-): Promise<Buffer> {
-  const text = await (cluster.backend === 'containers'
-    ? named(cluster.nodes, node).inside('cat "$AETHEL_CLUSTER_KEY_FILE"')
-    : readFile(path.join(cluster.directory, 'cluster.key'), 'utf8'));
-  return Buffer.from(/[0-9a-f]{64}/.exec(text)?.[0] ?? '', 'hex');
 }
 
 type Streams = Readonly<Record<Lung, readonly Buffer[]>>;

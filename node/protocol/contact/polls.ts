@@ -53,6 +53,7 @@ export class Polls {
   poll(id: NodeId, mayHold = true): void {
     const { step, peers, detector, reach, root } = this.#modules;
     const peer = this.#modules.peers.get(id);
+    // mutation point: may-poll
     if (peer === undefined || !peers.isUp(id, 'http')) return;
     peer.polledAt = step.now;
     peer.warmAt = null;

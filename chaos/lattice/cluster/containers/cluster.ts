@@ -24,7 +24,7 @@ import {
   runToEnd,
   Serial,
 } from '../../../plugin.ts';
-import type { Capability, Changes, Inspection, NetworkHooks, Replica } from '../../../plugin.ts';
+import type { Capability, Changes, CloseReport, Inspection, NetworkHooks, Replica } from '../../../plugin.ts';
 import { Bank } from '../bank.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
 import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
@@ -93,6 +93,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   /** a replica as compose made it */
   #template: Inspection | null = null;
   readonly #adding = new Serial();
+  readonly #detached: LatticeContainer[] = [];
   #newcomers = 0;
   #hasLeavers = false;
   #cpuReader: Promise<CpuReader> | null = null;
@@ -192,6 +193,29 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     const node = await this.#adding.run(() => this.#add(guest));
     await node.start();
     return node;
+  }
+
+  /** Starts a normal node that is not among `nodes`. No fault affects it, and it stays until the cluster closes. */
+  async startDetached(name: string): Promise<LatticeContainer> {
+    assert(this.#template !== null, 'an adopted project gets no further nodes');
+    const { id } = await cloneContainer(this.engine, this.#template, { name: `${this.project}-${name}` });
+    const node = new LatticeContainer(this, {
+      id,
+      name,
+      serviceName: LATTICE_SERVICE,
+      onDeath: () => undefined,
+    });
+    this.#detached.push(node);
+    // The node must neither take the slot of a replica, nor use a disk that faults unmount.
+    const volumes = this.#sharedDisk === null ? {} : { [STATE_ROOT]: await this.disks.create() };
+    await node.pin(`${STATE_ROOT}/${name}`, volumes);
+    await node.start();
+    return node;
+  }
+
+  override async close(): Promise<CloseReport> {
+    await Promise.allSettled(this.#detached.map((node) => node.abandon()));
+    return super.close();
   }
 
   /** Ends the last node and forgets it. */

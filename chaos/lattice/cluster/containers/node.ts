@@ -97,9 +97,9 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
    * Gives the stopped node a fixed state directory. A replica whose own slot is empty takes any free one with a state,
    * and so another node's identity, but the history needs a name to mean one state. A pinned node locks no slot.
    */
-  async pin(directory: string): Promise<void> {
+  async pin(directory: string, volumes: Readonly<Record<string, string>> = {}): Promise<void> {
     [this.#isPinned, this.#stateDirectory] = [true, directory];
-    await this.recreate({ env: { AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: directory } });
+    await this.recreate({ env: { AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: directory }, volumes });
   }
 
   /** @throws NodeStartError, FaultError */

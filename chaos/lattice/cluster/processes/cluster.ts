@@ -74,6 +74,7 @@ export class ProcessCluster implements LatticeCluster {
   readonly #options: ProcessClusterOptions;
   readonly #keyFile: string;
   readonly #nodes: ProcessNode[] = [];
+  readonly #detached: ProcessNode[] = [];
   readonly #places = new Map<string, Place>();
   readonly #links: Link[] = [];
   readonly links: Links;
@@ -102,6 +103,10 @@ export class ProcessCluster implements LatticeCluster {
 
   get nodes(): readonly ProcessNode[] {
     return this.#nodes;
+  }
+
+  get #allNodes(): readonly ProcessNode[] {
+    return [...this.#nodes, ...this.#detached];
   }
 
   async open(): Promise<void> {
@@ -139,9 +144,9 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   async #close(): Promise<CloseReport> {
-    await Promise.allSettled(this.#nodes.map((node) => node.kill()));
+    await Promise.allSettled(this.#allNodes.map((node) => node.kill()));
     await Promise.allSettled(this.#links.map((link) => link.proxy.close()));
-    const leftovers = this.#nodes
+    const leftovers = this.#allNodes
       .filter((node) => node.pid !== null)
       .map((node) => `process ${node.pid} (${node.name})`);
     if (!(await this.#reaper.dismiss())) leftovers.push('the reaper');
@@ -152,14 +157,19 @@ export class ProcessCluster implements LatticeCluster {
         leftovers.push(`${this.directory} (${String(error)})`);
       }
     }
-    return { leftovers, removed: this.#nodes.length };
+    return { leftovers, removed: this.#allNodes.length };
   }
 
   /** Creates and starts one more node, with the next name. @param guest its program; default: a normal node */
   async grow(guest?: Guest): Promise<ProcessNode> {
-    const [httpPort, p2pPort] = await freePorts(2);
-    if (httpPort === undefined || p2pPort === undefined) throw new RangeError('no ports');
-    const node = await this.#add({ httpPort, p2pPort }, guest);
+    const node = await this.#add(await findFreePlace(), guest);
+    await node.start();
+    return node;
+  }
+
+  /** Starts a normal node that is not among `nodes`. No fault affects it, and it stays until the cluster closes. */
+  async startDetached(name: string): Promise<ProcessNode> {
+    const node = await this.#add(await findFreePlace(), { env: {} }, name);
     await node.start();
     return node;
   }
@@ -205,8 +215,8 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   /** Adds a node, without starting it, and its links to all other nodes. */
-  async #add(place: Place, guest?: Guest): Promise<ProcessNode> {
-    const name = `node${this.#nodes.length + 1}`;
+  async #add(place: Place, guest?: Guest, detachedName?: string): Promise<ProcessNode> {
+    const name = detachedName ?? `node${this.#nodes.length + 1}`;
     this.#places.set(name, place);
     const node = new ProcessNode({
       name,
@@ -221,11 +231,11 @@ export class ProcessCluster implements LatticeCluster {
       onChange: () => this.#writeRunFile(),
       onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),
     });
-    const pairs = this.#nodes.flatMap((other) => [
+    const pairs = this.#allNodes.flatMap((other) => [
       { from: name, to: other.name },
       { from: other.name, to: name },
     ]);
-    this.#nodes.push(node);
+    (detachedName === undefined ? this.#nodes : this.#detached).push(node);
     for (const { from, to } of pairs) {
       await this.#link(from, to, 'p2p', () => this.#placeOf(to).p2pPort);
       await this.#link(from, to, 'http', () => this.#placeOf(to).httpPort);
@@ -243,9 +253,7 @@ export class ProcessCluster implements LatticeCluster {
   }
 
   async #move(name: string): Promise<void> {
-    const [httpPort, p2pPort] = await freePorts(2);
-    if (httpPort === undefined || p2pPort === undefined) throw new RangeError('no ports');
-    Object.assign(this.#placeOf(name), { httpPort, p2pPort });
+    Object.assign(this.#placeOf(name), await findFreePlace());
     this.#writeRedirects();
   }
 
@@ -257,7 +265,7 @@ export class ProcessCluster implements LatticeCluster {
 
   #envOf(name: string): Readonly<Record<string, string>> {
     const { httpPort, p2pPort } = this.#placeOf(name);
-    const others = this.#nodes.filter((node) => node.name !== name).map((node) => this.#placeOf(node.name));
+    const others = this.#allNodes.filter((node) => node.name !== name).map((node) => this.#placeOf(node.name));
     const zone = this.#options.zones?.[this.#nodes.findIndex((node) => node.name === name)];
     return {
       AETHEL_NODE_NAME: name,
@@ -281,7 +289,7 @@ export class ProcessCluster implements LatticeCluster {
 
   /** Writes each node's table from the other nodes' current ports to its proxies. A node reads it at every dial. */
   #writeRedirects(): void {
-    for (const { name } of this.#nodes) {
+    for (const { name } of this.#allNodes) {
       const table = Object.fromEntries(
         this.#links
           .filter(({ from }) => from === name)
@@ -297,9 +305,14 @@ export class ProcessCluster implements LatticeCluster {
   #writeRunFile(): void {
     writeRunFile(
       this.directory,
-      this.#nodes.flatMap(({ pid }) => pid ?? []),
+      this.#allNodes.flatMap(({ pid }) => pid ?? []),
     );
   }
+}
+
+async function findFreePlace(): Promise<Place> {
+  const ports = await freePorts(2);
+  return { httpPort: at(ports, 0), p2pPort: at(ports, 1) };
 }
 
 function at(list: readonly number[], index: number): number {

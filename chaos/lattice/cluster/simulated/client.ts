@@ -80,6 +80,7 @@ export class SimulatedClient implements NodeClient {
       has_peers: reached > 0,
       merkle_root: core.state.root(),
       state_size: core.state.size(),
+      local_health: this.#host.health,
       peers: peers.map(({ id, root, p2p, http }) => ({
         peer_id: id,
         url: null,

@@ -12,7 +12,6 @@ type Asked = OpOf<typeof OBSERVED.probe>;
 export const PROBED: readonly Checker[] = [
   probed('members-only', 'non-members are rejected', 'P6'),
   probed('no-forgery', 'no forged record is merged', 'P6'),
-  probed('revoked-stays-out', 'a revoked member neither gets nor spreads new records', 'P6'),
   probed('starts-without-p2p', 'a node whose P2P fails to start says so, and serves', 'P4'),
   probed('newcomer-waits', 'a newcomer is not ready, and denies no key, before it has the data', 'P9'),
   probed('refuses-when-full', 'a node with a full disk refuses writes', 'P9'),

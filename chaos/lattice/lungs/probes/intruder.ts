@@ -3,9 +3,11 @@
  * the right key, as a control: a node that turns everybody away proves nothing.
  */
 import { randomBytes } from 'node:crypto';
-import { clusterKeyOf, dial } from '../wire.ts';
+import { readClusterKeys } from '../../cluster/cluster-keys.ts';
+import { dial } from '../wire.ts';
+import type { OwnCluster } from '../../faults/own-cluster.ts';
 import type { Member } from '../../member.ts';
-import { GREETING, greetingOf, noiseMessage1, lungKeysOf, NONCE_BYTES } from './handshakes.ts';
+import { GREETING, greetingOf, noiseMessage1, lungKeysOf, NONCE_BYTES } from '../../cluster/handshakes.ts';
 import { ask, recorder } from './probe.ts';
 import type { Context } from '../../context.ts';
 
@@ -17,7 +19,7 @@ export async function intrude(context: Context, victim: Member): Promise<void> {
   const from = members.find(({ node }) => node !== victim.node && node.state === 'running')?.node.name;
   if (cluster.backend === 'simulated' || from === undefined) return;
   const record = recorder(context, victim, 'members-only');
-  const right = lungKeysOf(await clusterKeyOf(cluster, from));
+  const right = lungKeysOf((await readClusterKeys(cluster)).used);
   const wrongKeys = [
     ['with a random key', lungKeysOf(randomBytes(32))],
     ['with a key of zeros', lungKeysOf(ZEROS)],
@@ -44,12 +46,8 @@ export async function intrude(context: Context, victim: Member): Promise<void> {
     isControl: true,
   });
 
-  const greet = async (key: Buffer | null, bytes = greetingOf(key)): Promise<string | null> => {
-    const answer = await dial(cluster, from, victim.node.name, 'p2p', bytes, NONCE_BYTES + GREETING.length);
-    if (answer === null) return null;
-    const nonce = Buffer.concat([answer], NONCE_BYTES);
-    return answer.includes(GREETING) || answer.equals(greetingOf(key, nonce)) ? 'greeted' : 'refused';
-  };
+  const greet = (key: Buffer | null, bytes?: Buffer) =>
+    greetOverP2p(cluster, { from, to: victim.node.name }, key, bytes);
   for (const [without, key, bytes] of [
     ...wrongKeys.map(([name, { p2p }]) => [name, p2p, undefined] as const),
     ['without encryption', null, undefined],
@@ -66,4 +64,22 @@ export async function intrude(context: Context, victim: Member): Promise<void> {
     found: await greet(right.p2p),
     isControl: true,
   });
+}
+
+/**
+ * Opens a libp2p connection from one node's address to another node.
+ *
+ * @param key of the private network; null: the greeting is not encrypted
+ * @returns null if the node neither responds nor closes the connection
+ */
+export async function greetOverP2p(
+  cluster: OwnCluster,
+  { from, to }: { readonly from: string; readonly to: string },
+  key: Buffer | null,
+  bytes = greetingOf(key),
+): Promise<'greeted' | 'refused' | null> {
+  const response = await dial(cluster, from, to, 'p2p', bytes, NONCE_BYTES + GREETING.length);
+  if (response === null) return null;
+  const nonce = Buffer.concat([response], NONCE_BYTES);
+  return response.includes(GREETING) || response.equals(greetingOf(key, nonce)) ? 'greeted' : 'refused';
 }

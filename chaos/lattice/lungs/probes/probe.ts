@@ -25,7 +25,7 @@ export interface Answer {
 const ANSWER_LIMIT_MS = 10_000;
 
 /** @returns a function that records the probes of one checker on this node */
-export function recorder({ history }: Context, { node }: Member, check: Probe['check']) {
+export function recorder({ history }: Context, { node }: Pick<Member, 'node'>, check: Probe['check']) {
   return (probe: Pick<Probe, 'what' | 'wanted' | 'found' | 'isControl'>): void =>
     void history.add(OBSERVED.probe.op({ check, ...probe }, node.name));
 }

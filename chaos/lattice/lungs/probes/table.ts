@@ -6,7 +6,6 @@ import { newcomer } from './newcomer.ts';
 import { p2pStart } from './p2p-start.ts';
 import type { FaultProbe, ProbeSteps } from './probe.ts';
 import { afterRestore, aroundBackup } from './restored-copy.ts';
-import { revoked } from './revoked.ts';
 import type { Context } from '../../context.ts';
 
 const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = {
@@ -16,7 +15,6 @@ const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = 
   backup: ['restored-copy', aroundBackup],
   restore: ['restored-copy', afterRestore],
   liar: ['no-forgery', forgery],
-  revocation: ['revoked-stays-out', revoked],
 };
 
 /** Begins the probes on the nodes that the fault affects, or on all if it affects none. */

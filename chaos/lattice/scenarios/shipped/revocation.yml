@@ -1,4 +1,4 @@
-# The revoked member is an extra node. It keeps the cluster key, and goes on trying both lungs.
+# The revoked member is an extra node. It keeps the cluster key, and tries both lungs for the rest of the run.
 name: revocation
 hypothesis: 'the operator revokes a member and a token: neither gets or spreads a new record'
 setup: bank
@@ -6,4 +6,3 @@ limits: small
 steps:
   - { revocation: all, after: 0ms, for: 100ms }
   - { revoke-token: first, at: 0ms, for: 0ms }
-claims: { revoked-stays-out: true }

@@ -215,6 +215,7 @@ export class MemberClient {
           'accept-encoding': 'identity',
           'content-type': 'application/octet-stream',
         },
+        // mutation point: http-pool
         httpAgent: endpoint.agent,
         httpsAgent: endpoint.agent,
         // `false` keeps axios from applying the variables of the process. But it would also bypass the proxy of

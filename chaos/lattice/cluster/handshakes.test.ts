@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { CLUSTER_KEY, World } from '../../../../test/support/http-lung-world.ts';
-import { post } from '../../../../test/support/http-member.ts';
+import { CLUSTER_KEY, World } from '../../../test/support/http-lung-world.ts';
+import { post } from '../../../test/support/http-member.ts';
 import { noiseMessage1 } from './handshakes.ts';
 
 const world = new World();

@@ -1,0 +1,29 @@
+/** What faults have excluded from a cluster for good. The audit after every recovery tries all of it again. */
+import type { StatusResponse } from '../../../node/http/schemas.ts';
+import type { Signer } from '../../../node/protocol/state/signature.ts';
+import type { LatticeCluster, LatticeNode } from '../cluster/cluster.ts';
+
+export interface Exclusions {
+  readonly removedKeys: Buffer[];
+  readonly revokedMembers: RevokedMember[];
+}
+
+/** A member that was down when the operator revoked it. It keeps its store, its identity and the cluster key. */
+export interface RevokedMember {
+  readonly node: LatticeNode;
+  readonly identity: Signer;
+}
+
+const EXCLUSIONS = new WeakMap<LatticeCluster, Exclusions>();
+
+export function getExclusions(cluster: LatticeCluster): Exclusions {
+  const exclusions = EXCLUSIONS.get(cluster) ?? { removedKeys: [], revokedMembers: [] };
+  EXCLUSIONS.set(cluster, exclusions);
+  return exclusions;
+}
+
+/** Lists the ids of the other members that a node knows, whether they are present or absent. */
+export function listKnownMembers({ peers, members }: StatusResponse): readonly string[] {
+  const known = [...peers, ...(members?.absent ?? [])];
+  return [...new Set(known.map(({ peer_id: id }) => id))];
+}
