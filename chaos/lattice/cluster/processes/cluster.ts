@@ -265,7 +265,9 @@ export class ProcessCluster implements LatticeCluster {
 
   #envOf(name: string): Readonly<Record<string, string>> {
     const { httpPort, p2pPort } = this.#placeOf(name);
-    const others = this.#allNodes.filter((node) => node.name !== name).map((node) => this.#placeOf(node.name));
+    const others = this.#allNodes
+      .filter((node) => node.name !== name)
+      .map((node) => this.#placeOf(node.name));
     const zone = this.#options.zones?.[this.#nodes.findIndex((node) => node.name === name)];
     return {
       AETHEL_NODE_NAME: name,
