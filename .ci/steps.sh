@@ -28,7 +28,7 @@ step browser default browser 'the control room works in a browser' \
 # test/ci/allowed-skips.test.ts keeps each --allow-skip equal to what its backend does not support.
 step gate-simulated default '' 'simulated nodes meet the exact time budgets' \
   'run_with_evidence gate-simulated --full --cluster simulated --seed "${SEED:-1}" --allow-skip \
-    p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation rollback ledger'
+    p2p-start loss scaling intruder new-key disk-full damaged-store failpoints revocation rollback ledger pairs'
 step gate-quick default docker 'containers pass the four quick scenarios' \
   'npm run chaos -- --cluster containers ${SEED:+--seed "$SEED"}'
 
@@ -40,7 +40,7 @@ step gate-containers full docker 'containers pass the whole gate' \
   'run_with_evidence gate-containers --full --cluster containers ${SEED:+--seed "$SEED"}'
 step gate-processes full '' 'processes pass the whole gate, as far as they support it' \
   'run_with_evidence gate-processes --full --cluster processes ${SEED:+--seed "$SEED"} --allow-skip \
-    loss clock-jump disk-full power-loss'
+    loss disk-full power-loss'
 step test-full full test-programs 'the claims hold at full volume: fuzzers, kills, damaged stores, planted bugs' \
   'npm run test:full'
 step cosign full '' 'cosign, a foreign verifier, accepts an evidence pack' \
@@ -93,6 +93,8 @@ step random-containers nightly docker 'containers withstand 20 minutes of random
   'run_with_evidence random-containers run random --duration 20m --cluster containers'
 step random-processes nightly '' 'processes withstand 20 minutes of random faults' \
   'run_with_evidence random-processes run random --duration 20m --cluster processes'
+step all-pairs nightly docker 'containers withstand every pair of faults that change state' \
+  'npm run chaos:pairs -- ${SEED:+--seed "$SEED"}'
 step mutants nightly docker 'the lab catches every sabotaged node' \
   'npm run test:system -- lab/mutants'
 step weakened-nodes nightly docker 'each adversary harms a node that lacks its defence' \

@@ -62,6 +62,8 @@ export { FaultError, evidenceOf } from './core/fault.ts';
 export type { Check, Evidence, EvidenceOptions, Fault, Injected } from './core/fault.ts';
 export { holdsGrudge, isCut, isMutual, split } from './core/grudges.ts';
 export { BUILT_IN_FAULTS } from './faults/index.ts';
+export { kill } from './faults/kill.ts';
+export { onTopOf } from './faults/parts/on-top.ts';
 export { StepFault } from './faults/parts/steps.ts';
 export { onEach } from './faults/parts/together.ts';
 

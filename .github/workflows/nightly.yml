@@ -18,6 +18,7 @@ jobs:
       fail-fast: false
       matrix:
         step:
+          - all-pairs
           - mutants
           - weakened-nodes
           - faults

@@ -1,6 +1,7 @@
 /**
- * Damages a file of each node: the node is killed, and the file is truncated or gets one flipped bit. At the heal, the
- * node may repair itself or refuse to start. If it refuses, it gets the undamaged file back, and the evidence says so.
+ * Damages a file of each node: the node is killed, and the file is truncated, gets one flipped bit, or loses its first
+ * page. At the heal, the node may repair itself or refuse to start. If it refuses, it gets the undamaged file back, and
+ * the evidence says so.
  */
 import { z } from 'zod';
 import { NodeStartError } from '../core/cluster.ts';
@@ -22,18 +23,26 @@ const fields = {
     .regex(/^[\w.*/-]{1,200}$/)
     .optional()
     .describe('a path or pattern in the state directory; the largest such file is damaged. Default: any'),
-  how: z.enum(['torn', 'flipped']).describe('torn: the file is truncated. flipped: one bit is flipped'),
+  how: z
+    .enum(['torn', 'flipped', 'zeroed'])
+    .describe(
+      'torn: the file is truncated. flipped: one bit is flipped. zeroed: zeros overwrite its first 4 KiB',
+    ),
   seed: z.int().min(0).max(0xffff_ffff).describe('which bytes'),
 };
 type Corrupt = SpecOf<typeof fields>;
 
-/** A store's header, such as LMDB's two meta pages. Damage there makes all of it unreadable: a different fault. */
+/** A store's header, such as LMDB's two meta pages. Damage there makes all of it unreadable, as `zeroed` does. */
 const HEAD_BYTES = 8_192;
+const PAGE_BYTES = 4_096;
 
 const DAMAGE = `my ($file, $how, $share, $bit) = @ARGV; my $bytes = -s $file or die "the file is empty\\n";
 my $head = $bytes > ${HEAD_BYTES} ? ${HEAD_BYTES} : 0; my $at = $head + int($share * ($bytes - $head));
 open(F, "+<:raw", $file) or die $!; seek(F, $at, 0); read(F, my $byte, 1); seek(F, $at, 0);
-$how eq "torn" ? truncate(F, $at) : print F chr(ord($byte) ^ 1 << $bit); close(F) or die $!; print "$at $bytes"`;
+if ($how eq "torn") { truncate(F, $at) }
+elsif ($how eq "flipped") { print F chr(ord($byte) ^ 1 << $bit) }
+else { seek(F, $at = 0, 0); print F chr(0) x ($bytes < ${PAGE_BYTES} ? $bytes : ${PAGE_BYTES}) }
+close(F) or die $!; print "$at $bytes"`;
 
 export const corrupt: FaultKind<Corrupt> = {
   name: 'corrupt',
@@ -43,7 +52,7 @@ export const corrupt: FaultKind<Corrupt> = {
   effect: 'stopped',
   destroysState: true,
   docs: {
-    does: 'As `kill`, and a file is truncated, or one bit of it is flipped.',
+    does: 'As `kill`, and a file is truncated, one bit of it is flipped, or its first page is zeroed.',
     proof: 'The checksum of the file has changed.',
   },
   examples: ({ nodes: [first] }) =>
@@ -77,10 +86,12 @@ place=$(perl -e '${DAMAGE}' "$file" ${spec.how} ${random().toFixed(9)} ${Math.fl
 echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`);
     const [at = '', bytes = '', before = '', , after = '', , ...file] = output.split(' ');
     const place = `byte ${at} of ${bytes}`;
-    const damage =
-      spec.how === 'torn'
-        ? `${file.join(' ')} was cut at ${place}`
-        : `one bit of ${place} in ${file.join(' ')} was flipped`;
+    const name = file.join(' ');
+    const damage = {
+      torn: `${name} was cut at ${place}`,
+      flipped: `one bit of ${place} in ${name} was flipped`,
+      zeroed: `the first page of ${name} was zeroed`,
+    }[spec.how];
     return [{ claim: `${node.name}: ${damage} (${before} → ${after})`, holds: before !== after }];
   };
   return {

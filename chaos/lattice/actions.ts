@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { endOf, namedBy } from '../plugin.ts';
 import type { ActionStep, Hold, Step, Workload } from '../plugin.ts';
 import { contextOf, type Context } from './context.ts';
+import { eventually } from './eventually.ts';
 import { whyNotOwn } from './faults/own-cluster.ts';
 import { intrude } from './lungs/probes/intruder.ts';
 import { settle } from './lungs/settle.ts';
@@ -22,6 +23,11 @@ interface Action {
 }
 
 const Mode = z.enum(['P2P', 'HTTP']);
+const UnstarvedMs = z
+  .int()
+  .min(0)
+  .max(3_600_000)
+  .describe('time in which a busy machine starves the nodes is left out');
 
 const ACTIONS: Readonly<Record<string, Action>> = {
   /** an operator forces a lung on the node, then returns to automatic */
@@ -44,6 +50,13 @@ const ACTIONS: Readonly<Record<string, Action>> = {
         await client.force(null);
         context.history.add(OBSERVED.force.op(null, node));
       }
+    },
+  },
+  /** The faults around this step stay in force until the nodes have had the processor for this long. */
+  wait: {
+    fields: { unstarvedMs: UnstarvedMs },
+    perform: async (context, _member, fields, hold) => {
+      await Promise.all([hold(), eventually(context, () => false, UnstarvedMs.parse(fields['unstarvedMs']))]);
     },
   },
   /** somebody without the cluster's key tries both lungs of the node */

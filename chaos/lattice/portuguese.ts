@@ -13,8 +13,6 @@ export const TRANSLATIONS: Translations = {
   'a root means something': 'a raiz tem significado',
   'stored data stays': 'os dados guardados ficam',
   'traffic and reads are private': 'tráfego e leituras são privados',
-  'no scenario kills all nodes at the moment when a writer loses its disk':
-    'nenhum cenário derruba todos os nós no momento em que quem escreveu perde o disco',
   'only one member lies': 'só um membro mente',
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge':
     'sem atualização, memória cheia, restauração em um nó vazio, início com o disco cheio, ' +
@@ -152,6 +150,10 @@ export const TRANSLATIONS: Translations = {
     'pagadores gastam além do saldo e repetem ids sob uma amostra das falhas isoladas: os dois sites seguem pagando',
   'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay':
     'cada falha isolada de um nó, de um pulmão, de um processo ou do enlace entre os sites: os dois seguem pagando',
+  'a sample of the pairs of faults that change state, while payments run: every promise holds':
+    'uma amostra dos pares de falhas que alteram o estado, durante pagamentos: todas as promessas se mantêm',
+  'each other fault that changes state, and then the one in the name, while payments run':
+    'cada uma das outras falhas que alteram o estado, seguida da que está no nome, durante pagamentos',
   'the same payers under a cut, and a power loss of all nodes':
     'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
   "injects random faults for --duration, under the ledger's payers":

@@ -4,10 +4,7 @@ const NOT_OF_P9 =
   'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge';
 
 export const PROMISES = {
-  P1: {
-    says: 'acknowledged writes survive',
-    gap: 'no scenario kills all nodes at the moment when a writer loses its disk',
-  },
+  P1: { says: 'acknowledged writes survive' },
   P2: { says: 'the nodes converge' },
   P3: { says: 'the mode is honest' },
   P4: { says: 'one lung is enough' },

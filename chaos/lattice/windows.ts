@@ -112,6 +112,26 @@ export function excuses(
   );
 }
 
+/**
+ * A node that has lost its store responds with 503 until members have refilled it (docs/how-to/recover.md).
+ * @returns the times after such a loss in which other faults kept the node from most members
+ */
+export function findRefillDelays(
+  windows: readonly FaultWindow[],
+  node: string,
+): readonly Pick<FaultWindow, 'begunAt' | 'goneAt'>[] {
+  const losses = windows.filter(({ destroysState, nodes }) => destroysState && nodes.includes(node));
+  const obstacles = windows.filter(
+    ({ spec, effect, nodes }) =>
+      spec.isolated?.includes(node) === true || (effect === 'stopped' && nodes.length > 1),
+  );
+  return losses.flatMap((loss) =>
+    obstacles
+      .filter(({ begunAt, goneAt }) => begunAt <= loss.goneAt && goneAt >= loss.begunAt)
+      .map(({ goneAt }) => ({ begunAt: loss.begunAt, goneAt })),
+  );
+}
+
 /** Whether the node has lost its state, and the cluster has not recovered since. */
 export function isFetching(windows: readonly FaultWindow[], node: string, at: number): boolean {
   return windows.some(

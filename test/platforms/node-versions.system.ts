@@ -10,6 +10,7 @@ const SCRIPTS_WITH_HELP = [
   'start',
   'twin',
   'chaos:full',
+  'chaos:pairs',
   'exam',
   'ledger',
   'sim',

@@ -120,6 +120,26 @@ describe('a schedule is played', () => {
     expect(lines.filter(OBSERVED.final.is)).toHaveLength(NODES.length);
   });
 
+  it('in its order, also if an injection takes longer than planned', async () => {
+    const slowOnNode1 = (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec): Fault => {
+      const fault = asPlain(real.fault(spec));
+      const inject = async () => {
+        if (spec.nodes?.includes('node1') === true) await (real as { readonly time?: Time }).time?.wait(700);
+        return fault.inject();
+      };
+      return { ...fault, inject };
+    };
+    const inner: Step = {
+      id: 1,
+      at: 600,
+      holdMs: 100,
+      do: 'fault',
+      spec: { kind: 'kill', nodes: ['node2'] },
+    };
+    const { lines } = await played([kill(0, 500, 1_000), inner], slowOnNode1);
+    expect(phases(lines).slice(0, 3)).toEqual(['#0 begun', '#0 complete', '#1 begun']);
+  });
+
   it('with steps that take no time, also two at once', async () => {
     const forced = { at: 500, holdMs: 0, do: 'action', action: 'force', fields: { mode: 'HTTP' } } as const;
     const { lines } = await played([

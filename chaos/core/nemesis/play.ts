@@ -53,6 +53,7 @@ async function playRound(nemesis: Nemesis, steps: readonly Step[]): Promise<void
   const { history, time } = nemesis.lab;
   const startedAt = history.now();
   const performed = new Map<Step, Promise<unknown>>();
+  const inForce = new Map(steps.map((step) => [step, Promise.withResolvers<void>()]));
   const until = async (at: number): Promise<void> => {
     for (nemesis.signal.throwIfAborted(); history.now() < at; nemesis.signal.throwIfAborted())
       await time.wait(Math.min(at - history.now(), LOOK_MS));
@@ -65,21 +66,27 @@ async function playRound(nemesis: Nemesis, steps: readonly Step[]): Promise<void
       await until(startedAt + step.at);
       // On a slow machine a fault takes longer than planned. Steps that come after it in the schedule wait for it.
       await ended((other) => other.at < step.at && endOf(other) <= step.at);
+      const earlierSteps = steps.filter((other) => other.at < step.at);
+      await Promise.all(earlierSteps.map(async (other) => inForce.get(other)?.promise));
     },
-    hold:
-      (begunAt): Hold =>
-      async (share = 1) => {
+    hold: (begunAt): Hold => {
+      inForce.get(step)?.resolve();
+      return async (share = 1) => {
         await until(begunAt + share * step.holdMs);
         await ended((other) => other.at >= step.at && endOf(other) < endOf(step));
-      },
+      };
+    },
   });
-  for (const step of steps)
-    performed.set(
-      step,
+  for (const step of steps) {
+    const performing =
       step.do === 'fault'
         ? nemesis.inject(step, planOf(step)).then((fault) => fault.heal())
-        : nemesis.perform(step, planOf(step)),
-    );
+        : nemesis.perform(step, planOf(step));
+    performed.set(step, performing);
+    // A step that has failed is never in force, and must not hold up the later ones.
+    const release = (): void => inForce.get(step)?.resolve();
+    performing.then(release, release);
+  }
   await Promise.allSettled(performed.values());
   nemesis.signal.throwIfAborted();
 }

@@ -3,6 +3,7 @@ import { BUILT_IN_FAULTS, preparationFor } from '../../plugin.ts';
 import type { FaultKind, FaultSpec } from '../../plugin.ts';
 import type { LatticePreparation } from '../cluster/cluster.ts';
 import { lungsOf } from '../cluster/lungs.ts';
+import { restoreBackup, saveBackup } from './backup-commands.ts';
 import { failpoint } from './failpoint.ts';
 import { liar } from './liar.ts';
 import { newKey } from './new-key.ts';
@@ -25,6 +26,8 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
   revocation,
   p2pPortTaken,
   failpoint,
+  saveBackup,
+  restoreBackup,
 ];
 
 /** What the lattice needs before its nodes start, to support these faults. */

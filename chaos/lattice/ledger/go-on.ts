@@ -3,6 +3,7 @@ import { judged, sometimes } from '../../plugin.ts';
 import type { Checker, Finding, Violation } from '../../plugin.ts';
 import { Reachability } from '../reachability.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
+import { isFetching } from '../windows.ts';
 import { areApart, type Placed } from './layout.ts';
 import { partsOf } from './ops.ts';
 import { Pauses, type Pause } from './pauses.ts';
@@ -74,6 +75,7 @@ function ableSpans(site: string, { payments, reachability }: Seen): readonly Pau
     .map((one) => ({ ...one, away: absences(one, payments) }));
   const changes = [
     ...reachability.periods(startedAt, sentUntil).map(({ from }) => from),
+    ...reachability.faults.all.map(({ recoveredAt }) => recoveredAt).filter((at) => at > startedAt),
     ...processes.flatMap(({ away }) => away.flatMap(({ from, to }) => [from, to])),
   ];
   const starts = changes.filter((at) => at < sentUntil).sort((a, b) => a - b);
@@ -81,8 +83,10 @@ function ableSpans(site: string, { payments, reachability }: Seen): readonly Pau
     const to = starts[i + 1] ?? sentUntil;
     const at = (from + to) / 2;
     const situation = reachability.at(at);
+    // A witness that has lost records has no vote until it has been restored or replaced.
+    const voters = witnesses.filter((witness) => !isFetching(reachability.faults.all, witness, at));
     const isAble = processes.some(({ home, away }) => {
-      const near = witnesses.filter((one) => !areApart(reachability.faults.all, home, one, at));
+      const near = voters.filter((one) => !areApart(reachability.faults.all, home, one, at));
       const isQuorum = (one: string): boolean =>
         1 + situation.readersOf(one).filter((other) => near.includes(other)).length > witnesses.length / 2;
       return !away.some((one) => one.from <= at && at < one.to) && near.some(isQuorum);

@@ -60,11 +60,11 @@ export const LEDGER = {
       isFinal: z.literal(true).optional(),
     }),
   ),
-  /** The lab stops a process, or lets it run again. */
+  /** The lab disables a process. `started`: the process runs normally again. */
   process: eventType(
     'ledger',
     'process',
-    z.strictObject({ name, state: z.enum(['killed', 'frozen', 'started']) }),
+    z.strictObject({ name, state: z.enum(['killed', 'frozen', 'wrong-clock', 'started']) }),
   ),
   /** A part of the outcomes in the exports and archives, at the end. */
   recorded: eventType('ledger', 'recorded', list(Recorded)),

@@ -4,7 +4,7 @@
  * also with other content, and some come after their deadline.
  */
 import { endOfLog, FAULT, jsonOrText, LAB, LimitExceededError, oneOf, poll, shuffled } from '../../plugin.ts';
-import type { Lab } from '../../plugin.ts';
+import type { Lab, OpOf } from '../../plugin.ts';
 import type { LatticeCluster } from '../cluster/cluster.ts';
 import { Loops } from '../loops.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
@@ -105,15 +105,20 @@ export class Payers {
   }
 
   async stop(target: LedgerProcess, state: 'killed' | 'frozen'): Promise<void> {
-    this.#lab.progress(`${target.name} is ${state}`);
-    this.#lab.history.add(LEDGER.process.op({ name: target.name, state }));
+    this.recordState(target, state);
     if (state === 'killed') await target.kill();
     else if (target.pid !== null) process.kill(target.pid, 'SIGSTOP');
   }
 
   async resume(target: LedgerProcess): Promise<void> {
     await target.start();
-    this.#lab.history.add(LEDGER.process.op({ name: target.name, state: 'started' }));
+    this.recordState(target, 'started');
+  }
+
+  /** Notes in the history that the lab has disabled a process, or has ended that. */
+  recordState({ name }: LedgerProcess, state: OpOf<typeof LEDGER.process>['value']['state']): void {
+    this.#lab.progress(`${name}: ${state}`);
+    this.#lab.history.add(LEDGER.process.op({ name, state }));
   }
 
   /** Waits until every process serves and reaches the other site, and all payments so far have their last answer. */

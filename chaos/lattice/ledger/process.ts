@@ -1,12 +1,14 @@
 /** One process of the ledger on this machine. The lab knows it only by its command line and its HTTP API. */
-import { spawn, type ChildProcess } from 'node:child_process';
+import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { z } from 'zod';
 import { endOfLog, jsonOrText, NodeStartError, poll, type Death } from '../../plugin.ts';
 import type { Placed } from './layout.ts';
 import type { Answer, Transfer } from './ops.ts';
+import type { ClockRequest, ClockResponse } from './shifted-clock.ts';
 
 export interface ProcessOptions extends Placed {
   readonly port: number;
@@ -43,6 +45,7 @@ const Answers = z.object({
   ),
 });
 
+const SHIFTED_CLOCK = new URL('./shifted-clock.ts', import.meta.url).href;
 const START = { everyMs: 100, budgetMs: 60_000 };
 const ANSWER_LIMIT_MS = 5_000;
 
@@ -52,6 +55,7 @@ export class LedgerProcess {
   readonly url: string;
   readonly options: ProcessOptions;
   #child: ChildProcess | null = null;
+  #clockOffsetMs = 0;
 
   constructor(options: ProcessOptions) {
     [this.name, this.site, this.options] = [options.name, options.site, options];
@@ -75,11 +79,17 @@ export class LedgerProcess {
       return;
     }
     const { args, env, logFile, died } = this.options;
-    const log = openSync(logFile, 'a');
     // A terminal's Ctrl-C reaches only the lab, and the IPC channel ends the process if the lab dies.
-    const child = spawn(process.execPath, args, { env, detached: true, stdio: ['ignore', log, log, 'ipc'] });
-    closeSync(log);
-    this.#child = child.on('exit', (exitCode) => {
+    const child = spawn(process.execPath, ['--import', SHIFTED_CLOCK, ...args], {
+      env: { ...env, AETHEL_LAB_CLOCK_OFFSET_MS: String(this.#clockOffsetMs) },
+      detached: true,
+      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+    });
+    // The lab writes the log, so that `limitFileSize` does not affect it.
+    appendFileSync(logFile, '');
+    for (const output of [child.stdout, child.stderr])
+      output?.on('data', (chunk: Buffer) => appendFileSync(logFile, chunk));
+    this.#child = child.on('close', (exitCode) => {
       if (this.#child !== child) return;
       this.#child = null;
       died?.({ node: this.name, exitCode, said: endOfLog(this.log) });
@@ -97,11 +107,46 @@ export class LedgerProcess {
     if (seen !== 'serving') throw new NodeStartError(this.name, seen, this.log);
   }
 
+  /** Waits until the process responds with any status, has ended, or has had its time to start. */
+  async waitUntilResponding(): Promise<void> {
+    await poll(async () => this.#child === null || (await this.ask('/health')) !== '' || null, START);
+  }
+
+  /**
+   * Shifts the wall clock of the process against that of the machine, also for its later starts.
+   * @returns the time that the process then reads, in ms since the epoch; NaN if it does not respond
+   */
+  async shiftClock(offsetMs: number): Promise<number> {
+    this.#clockOffsetMs = offsetMs;
+    if (this.#child === null) return NaN;
+
+    const responded = once(this.#child, 'message', { signal: AbortSignal.timeout(START.budgetMs) });
+    this.#child.send({ clockOffsetMs: offsetMs } satisfies ClockRequest, () => undefined);
+    return responded.then(
+      ([response]) => (response as ClockResponse).nowMs,
+      () => NaN,
+    );
+  }
+
+  /**
+   * With a limit of 0, the kernel refuses every write of the running process to a file, as on a full disk. The error is
+   * EFBIG instead of ENOSPC, but it needs no root. Only Linux can do this.
+   * @returns the limit that the kernel then reports; '' if the process does not run
+   */
+  async limitFileSize(bytes: number | 'unlimited'): Promise<string> {
+    if (this.pid === null) return '';
+    const runPrlimit = (...args: readonly string[]) =>
+      promisify(execFile)('prlimit', ['--pid', String(this.pid), ...args]).catch(() => ({ stdout: '' }));
+    await runPrlimit(`--fsize=${bytes}:`);
+    const { stdout } = await runPrlimit('--fsize', '--noheadings', '--output', 'SOFT');
+    return stdout.trim();
+  }
+
   /** SIGKILL. Idempotent. */
   async kill(): Promise<void> {
     const child = this.#child;
     this.#child = null;
-    if (child?.kill('SIGKILL') === true) await once(child, 'exit');
+    if (child?.kill('SIGKILL') === true) await once(child, 'close');
   }
 
   /** Never throws: without an answer, all are pending. @param waitMs how long the site may wait for the outcomes */

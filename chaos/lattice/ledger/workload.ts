@@ -1,5 +1,5 @@
 /** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
-import { FAULT, outcomeLane, ScenarioUnsupportedError } from '../../plugin.ts';
+import { evidenceOf, FAULT, outcomeLane, ScenarioUnsupportedError } from '../../plugin.ts';
 import type { Claims, Workload } from '../../plugin.ts';
 import { contextOf, type Context } from '../context.ts';
 import { Claim } from '../settings.ts';
@@ -7,24 +7,17 @@ import { keepWriting } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
 import { layoutOf, LEDGER_NODES_MIN } from './layout.ts';
 import { LEDGER, PAY } from './ops.ts';
+import { replaceWipedWitnesses } from './operator.ts';
 import { Pauses } from './pauses.ts';
 import { Payers } from './payers.ts';
-
-/** Each stops the ledger's process beside the node, and lets it run again afterwards. */
-const ACTIONS = { 'kill-ledger': { fields: {} }, 'freeze-ledger': { fields: {} } };
-
-/** The ledger's processes run on the lab's own machine, even if the nodes are containers. */
-function findPlatformLimit(action: string): string | null {
-  const isImpossible = action === 'freeze-ledger' && process.platform === 'win32';
-  return isImpossible ? 'Windows cannot freeze the processes of the ledger; run the lab in WSL' : null;
-}
+import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
 
 /** @param program default: this checkout's ledger */
 export function ledgerWorkload(program?: string): Workload {
   return {
     name: 'ledger',
     claims: { ledger: Claim },
-    actions: ACTIONS,
+    actions: PROCESS_FAULTS,
     checkers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
     lanes: [outcomeLane(PAY.f)],
     open(lab, schedule) {
@@ -50,30 +43,37 @@ export function ledgerWorkload(program?: string): Workload {
         start: () => begin(schedule),
         beginChapter: begin,
         endChapter: () => end(true),
-        action({ action, nodes }) {
-          if (!Object.hasOwn(ACTIONS, action)) return null;
+        action({ action, nodes, fields }) {
+          const fault = findProcessFault(action);
+          if (fault === null) return null;
           const isPossible = nodes.every((node) => homes.includes(node));
           return {
             whyNot: isPossible
-              ? (whyNoLedger(context) ?? findPlatformLimit(action))
+              ? (whyNoLedger(context) ?? fault.unsupportedReason)
               : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
             async perform(hold) {
-              const { payers } = running ?? {};
-              const targets =
-                payers?.ledger.processes.filter(({ options }) => nodes.includes(options.home)) ?? [];
-              for (const one of targets)
-                await payers?.stop(one, action === 'kill-ledger' ? 'killed' : 'frozen');
+              const payers = running?.payers;
+              if (payers === undefined) return hold();
+
+              const targets = payers.ledger.processes.filter(({ options }) => nodes.includes(options.home));
               try {
+                for (const target of targets) {
+                  const checks = await fault.inject(payers, target, fields);
+                  if (checks !== undefined)
+                    lab.proof(`${action}: in effect`, evidenceOf(checks, { count: 0, bytes: 0 }));
+                }
                 await hold();
               } finally {
-                await Promise.all(targets.map(async (one) => payers?.resume(one)));
+                await Promise.all(targets.map((target) => fault.heal(payers, target)));
               }
             },
           };
         },
         async recover() {
-          await running?.payers.recover();
-          running?.measure();
+          if (running === undefined) return;
+          await replaceWipedWitnesses(context, running.payers.ledger);
+          await running.payers.recover();
+          running.measure();
         },
         readFinal: end,
         close: async () => running?.payers.close(),

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from '../../plugin.ts';
 import type { GateEntry, Scenario } from '../../plugin.ts';
 import { busyMachine } from './busy-machine.ts';
+import { ALL_PAIRS, pairsSample } from '../pairs/scenarios.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
 import { ledger, ledgerFailures, ledgerRandom } from './ledger.ts';
 import { liar } from './liar.ts';
@@ -29,7 +30,6 @@ const CLUSTERS = {
   ],
   bank: [
     'new-key',
-    'clock-jump',
     'disk-full',
     'power-loss',
     'damaged-store',
@@ -45,6 +45,8 @@ const CLUSTERS = {
 /** The scenarios that decide whether the lattice may be trusted, in this order. */
 export const GATE: readonly GateEntry[] = [
   { scenario: shipped('swarm'), backend: 'simulated' },
+  // On real nodes, the pairs include a wrong clock.
+  { scenario: shipped('clock-jump'), backend: 'simulated' },
   ...Object.entries(CLUSTERS).flatMap(([cluster, names]) =>
     names.map((name) => ({
       scenario: name === ledger.name ? ledger : shipped(name),
@@ -52,15 +54,17 @@ export const GATE: readonly GateEntry[] = [
       quick: QUICK.has(name),
     })),
   ),
+  { scenario: pairsSample },
 ];
 
-/** The last six compute their steps, so they are written in TypeScript. */
+/** The last ones compute their steps, so they are written in TypeScript. */
 const MORE = [
   ...['crowd', 'dns-gone', 'far-sites', 'ledger-power', 'rolling-restart'].map(shipped),
   busyMachine,
   ledgerFailures,
   ledgerRandom,
   liar,
+  ...ALL_PAIRS,
   random,
   rollingUpgrade(null),
 ];

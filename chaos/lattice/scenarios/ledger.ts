@@ -9,17 +9,16 @@ type Failure = StepBody & Pick<Planned, 'holdMs'>;
 /** Longer than the limit of a pause, and than a site needs to find the other one unreachable. */
 const HOLD_MS = 5_000;
 /** The ledger is the subject, so the store's clients are slower than usual. */
-const CLIENTS = {
-  facts: { writeEveryMs: 1_000, readEveryMs: 200 },
-  scriptEveryMs: 2_000,
-  operationEveryMs: 300,
+export const LEDGER_SETTINGS = {
+  clients: { facts: { writeEveryMs: 1_000, readEveryMs: 200 }, scriptEveryMs: 2_000, operationEveryMs: 300 },
+  'status-every': '500ms',
 };
 
 export const ledgerFailures = scheduled({
   name: 'ledger-failures',
   says: 'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay',
   claims: { ledger: true },
-  settings: { clients: CLIENTS, 'status-every': '500ms' },
+  settings: LEDGER_SETTINGS,
   steps: (context) => inRounds(Object.values(singleFailures(context)).flat()),
 });
 
@@ -27,7 +26,7 @@ export const ledger = scheduled({
   name: 'ledger',
   says: 'payers overspend and repeat ids under a sample of the single failures: both sites go on paying',
   claims: { ledger: true },
-  settings: { setup: 'bank', limits: 'small', clients: CLIENTS, 'status-every': '500ms' },
+  settings: { setup: 'bank', limits: 'small', ...LEDGER_SETTINGS },
   steps: (context) =>
     inRounds(Object.values(singleFailures(context)).map((kind) => oneOf(kind, context.random))),
 });
@@ -37,7 +36,7 @@ export const ledgerRandom = scheduled({
   isRandom: true,
   says: "injects random faults for --duration, under the ledger's payers",
   claims: { ledger: true },
-  settings: { clients: CLIENTS, 'status-every': '500ms' },
+  settings: LEDGER_SETTINGS,
   steps(context) {
     const { random, layout, supports } = context;
     const { witnesses, processes } = layoutOf(layout.nodes);

@@ -1,5 +1,14 @@
 /** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
-import { ContainerNode, endOfLog, fakedClock, FaultError, KILLED, NodeStartError } from '../../../plugin.ts';
+import {
+  cloneContainer,
+  ContainerNode,
+  endOfLog,
+  fakedClock,
+  FaultError,
+  KILLED,
+  NodeStartError,
+  runToEnd,
+} from '../../../plugin.ts';
 import type {
   Answer,
   Death,
@@ -158,6 +167,13 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     return tryWriteTo({ url: this.url, apiToken: this.#lattice.apiToken }, characters);
   }
 
+  /** Runs `aethel` with the node's settings, as its operator would. @returns what it printed. @throws FaultError */
+  async runCommand(args: readonly string[]): Promise<string> {
+    const { code, output } = await (this.isUp ? this.#runInside(args) : this.#runInClone(args));
+    if (code !== 0) throw new FaultError(`aethel ${args.join(' ')} failed at ${this.name}: ${output}`);
+    return output;
+  }
+
   override changeState(change: StateChange): Promise<StateChecksums> {
     this.#isWiped ||= change === 'wipe';
     return super.changeState(change);
@@ -173,6 +189,36 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     if (this.expectsSigkill && (death.exitCode ?? KILLED) === KILLED) return;
     if (this.#phase === 'served') super.died(death);
     else this.#phase = 'failed';
+  }
+
+  async #runInside(args: readonly string[]): ReturnType<typeof runToEnd> {
+    const { engine, apiToken } = this.#lattice;
+    const env = { AETHEL_API_TOKEN: apiToken ?? '' };
+    const command = ['env', '-u', 'AETHEL_API_TOKEN_FILE', 'aethel', ...args];
+    const container = engine.container.getById(this.id);
+    const { exitCode, output } = await engine.container.exec(container, command, { env });
+    return { code: exitCode, output };
+  }
+
+  /** The clone has no network, or it could take the address of the stopped node. */
+  async #runInClone(args: readonly string[]): ReturnType<typeof runToEnd> {
+    const original = await this.inspect();
+    const offline = {
+      ...original,
+      HostConfig: {
+        ...original.HostConfig,
+        NetworkMode: 'none',
+        PortBindings: {},
+        RestartPolicy: { Name: 'no' },
+      },
+      NetworkSettings: { ...original.NetworkSettings, Networks: {} },
+    };
+    const clone = await cloneContainer(this.#lattice.engine, offline, {
+      name: `${original.Name.slice(1)}-command`,
+      command: args,
+      env: { AETHEL_STATE_SLOTS: '', AETHEL_STATE_DIR: this.stateDirectory },
+    });
+    return runToEnd(clone);
   }
 
   #noteSlot(slot: number | null): void {

@@ -217,6 +217,14 @@ export class ProcessNode implements LatticeNode {
     return stdout.trim();
   }
 
+  /** Runs `aethel` with the node's settings, as its operator would. @returns what it printed. Rejects if it fails. */
+  async runCommand(args: readonly string[]): Promise<string> {
+    const { main, directory, bank } = this.#options;
+    const env = { ...inherited(), ...this.#options.env(), ...(bank && { AETHEL_API_TOKEN: bank.apiToken }) };
+    const { stdout } = await promisify(execFile)(process.execPath, [main, ...args], { cwd: directory, env });
+    return stdout;
+  }
+
   changeState(change: StateChange): Promise<StateChecksums> {
     return changeFiles(this, change);
   }

@@ -2,11 +2,12 @@
  * A running node answers reads and writes, even when it is cut off from all others. The checker follows the plain
  * writes and reads of the set workload, and looks for the longest time in which none succeeded on a node. A starved
  * machine explains silence, but not refusals, so these have a tighter limit. Time in which the lab itself had stopped
- * the node, slowed it or filled its disk does not count.
+ * the node, slowed it or filled its disk does not count. Nor does time in which a node that has lost its store cannot
+ * reach the members that refill it.
  */
 import { Calls, judged, LAB, sometimes } from '../../../plugin.ts';
 import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
-import { excuses, FaultWindows } from '../../windows.ts';
+import { excuses, FaultWindows, findRefillDelays } from '../../windows.ts';
 import { BUDGETS_MS, limitMs } from '../../budgets.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { FACT_PREFIX } from '../../keys.ts';
@@ -99,7 +100,9 @@ class Availability implements Checking {
 
   /** Removes the times in which a fault excused the node. After each, it may need the time of an answer to catch up. */
   #unexcused(gap: Gap, aftermathMs: number): readonly Gap[] {
-    return excuses(this.#windows.all, gap.node, gap.kind).reduce<readonly Gap[]>(
+    const windows = this.#windows.all;
+    const excused = [...excuses(windows, gap.node, gap.kind), ...findRefillDelays(windows, gap.node)];
+    return excused.reduce<readonly Gap[]>(
       (left, { begunAt, goneAt }) =>
         left.flatMap((one) => {
           const to = Math.min(one.to, begunAt);
