@@ -18,6 +18,8 @@ export interface Entry<T = Json> {
   readonly conflict: boolean;
   /** from `get` and `list`: the node reaches no other member, so there may be a newer value */
   readonly stale?: true;
+  /** from `get`: changes whenever the responding node loses records; absent: it never has */
+  readonly incarnation?: string;
 }
 
 /** A concurrent write that lost. The next write at a node that has seen it replaces it. */

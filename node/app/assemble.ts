@@ -318,7 +318,7 @@ interface AppParts extends Pick<NodeHost, 'logger' | 'settings' | 'server'> {
 }
 
 /** The public API, behind the routes on which the HTTP lung answers members. */
-function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
+function mount({ config, identity, core, incarnation }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
   const { api, metrics, logger, settings, traces, audit } = parts;
   const { http, duplicateIds, memberKeys } = lungs;
   return createApp(
@@ -361,6 +361,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         return settings.config.api.closedMetrics;
       },
       hostNames: config.http.names,
+      incarnation,
     },
   );
 }

@@ -3,7 +3,7 @@
  * that lost records keeps the sound ones, and the node is healing until a member or the operator ends the loss. A node
  * without members refuses to start after a loss.
  */
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Config } from '../config/config.ts';
 import { StorageCorruptError } from '../errors.ts';
@@ -18,9 +18,11 @@ import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import {
   acceptLoss,
   assertNoRestore,
+  loadIncarnation,
   markStore,
   inspectStateDirectory,
   readLoss,
+  renewIncarnation,
   RESTORED_SLOT,
   STORE_DIR,
   writeLoss,
@@ -46,6 +48,8 @@ export interface OpenState {
   readonly core: Core;
   /** the loss that is open at the start */
   readonly loss: StoredLoss | null;
+  /** changes whenever the store loses records; null: it never has */
+  readonly incarnation: string | null;
   /** the node has never caught up */
   readonly isJoining: boolean;
   /** the damaged files that were set aside, now or earlier */
@@ -60,6 +64,8 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   const { hadStore, hadIdentity, isJoining, acceptsLoss } = inspectStateDirectory(stateDir);
   // The members may return the lost records, or the operator has given them up.
   const maySetAside = !isAlone(config) || acceptsLoss;
+  // A key that was put into an empty directory may have had a store elsewhere.
+  if (!hadIdentity && existsSync(join(stateDir, IDENTITY_FILE))) renewIncarnation(stateDir);
   const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
   const storage = await LmdbStorage.open(join(stateDir, STORE_DIR), {
     maySetAside,
@@ -92,6 +98,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       loss = await dropDamaged(ground, faults, { ...loss, lost });
       ({ core, faults } = await restore(modules));
     }
+    const incarnation = loadIncarnation(stateDir);
     const record = acceptsLoss ? acceptLoss(stateDir, new Date()) : null;
     if (record !== null) {
       logger.error('the operator accepted the loss of damaged records', { tag: 'STARTUP', record });
@@ -100,7 +107,19 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     const setAside = setAsideIn(join(stateDir, STORE_DIR));
     const files = [resolve(stateDir, IDENTITY_FILE), storage.file];
     const stateWatch = new StateWatch({ clock: systemClock, logger }, files);
-    return { config, slot, identity, storage, reserve, stateWatch, core, loss, isJoining, setAside };
+    return {
+      config,
+      slot,
+      identity,
+      storage,
+      reserve,
+      stateWatch,
+      core,
+      loss,
+      incarnation,
+      isJoining,
+      setAside,
+    };
   } catch (error) {
     await storage.close();
     throw error;
@@ -178,6 +197,7 @@ async function dropDamaged(
   // The members in a store that replaces a lost one were met after the loss.
   const members = faults.some(({ isTotal }) => isTotal) ? null : heard.map(({ id }) => id);
   const loss = { atMs: Date.now(), members, ...open };
+  renewIncarnation(stateDir);
   writeLoss(stateDir, loss);
   await storage.dropDamaged({ ...meta, metadata: metadata && membersOnly(metadata) });
   return loss;

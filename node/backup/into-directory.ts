@@ -14,15 +14,22 @@ import { keptForm } from '../protocol/state/kept-record.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import { loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
-import { markStore, removeLoss, RESTORE_DRAFT, STORE_DIR } from '../storage/state-directory.ts';
+import {
+  INCARNATION_FILE,
+  markStore,
+  removeLoss,
+  renewIncarnation,
+  RESTORE_DRAFT,
+  STORE_DIR,
+} from '../storage/state-directory.ts';
 import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 
 /** The new node has written nothing. It learns the greatest stamp from the records. */
 const META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
 
-/** A new file system has an empty directory lost+found. */
+/** A new file system has an empty directory lost+found. An interrupted restore may have left an incarnation. */
 function isState(name: string): boolean {
-  return !name.startsWith(RESTORE_DRAFT) && name !== 'lost+found';
+  return !name.startsWith(RESTORE_DRAFT) && !name.startsWith(INCARNATION_FILE) && name !== 'lost+found';
 }
 
 /**
@@ -43,6 +50,7 @@ export async function restoreInto(
   // It fails while a node runs here, and keeps one from starting.
   const unlock = replaced === null ? null : lockDirectory(store);
   const records = await writeDraft(stateDir, file).finally(unlock);
+  renewIncarnation(stateDir);
   if (replaced !== null) renameSync(store, replaced);
   renameSync(join(stateDir, RESTORE_DRAFT), store);
   flushDirectory(stateDir);

@@ -65,6 +65,8 @@ export interface AppOptions {
   readonly closedMetrics?: boolean;
   /** host names under which clients reach this node, in addition to IP addresses and private names; default none */
   readonly hostNames?: readonly string[];
+  /** of the store; default null: it has never lost records */
+  readonly incarnation?: string | null;
   /** at most KEY_BYTES_MAX, which is also the default */
   readonly keyBytesMax?: number;
   /** of a value's JSON text; default VALUE_BYTES_MAX */
@@ -121,6 +123,7 @@ export function createApp(modules: AppModules, options: AppOptions): ServedApp {
       modules.audit?.({ action, by, from: request.socket.remoteAddress ?? null, detail }),
     ...checks,
     closing: closing.signal,
+    incarnation: options.incarnation ?? null,
     limits: {
       keyBytesMax: Math.min(options.keyBytesMax ?? KEY_BYTES_MAX, KEY_BYTES_MAX),
       valueBytesMax: options.valueBytesMax ?? VALUE_BYTES_MAX,

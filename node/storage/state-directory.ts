@@ -6,7 +6,11 @@
  * the operator creates the file `accept-loss`. The node then removes it, and keeps `store.lost` under another name.
  *
  * The file `joining` exists from a node's first start until it has caught up once, and those records are durable.
+ *
+ * The file `store.incarnation` has a random name, which is replaced whenever the store loses records or is restored. It
+ * stays after the loss has ended, because members cannot return a record that only this node had (ADR 90).
  */
+import { randomBytes } from 'node:crypto';
 import {
   closeSync,
   existsSync,
@@ -32,6 +36,7 @@ export const STORE_DIR = 'store';
 export const RESTORE_DRAFT = 'restoring';
 /** The slot of a shared volume that a restore fills. */
 export const RESTORED_SLOT = 'slot-0';
+export const INCARNATION_FILE = 'store.incarnation';
 const LOSS_FILE = 'store.lost';
 const JOINING_FILE = 'joining';
 const MARK_FILE = 'store.made';
@@ -115,6 +120,25 @@ export function acceptLoss(stateDir: string, at: Date): string | null {
   rmSync(join(stateDir, ACCEPT_LOSS_FILE), { force: true });
   flushDirectory(stateDir);
   return isOpen ? record : null;
+}
+
+/** Call it before a store that lacks records is used. Durable when it returns. @returns the new incarnation */
+export function renewIncarnation(stateDir: string): string {
+  const incarnation = randomBytes(16).toString('hex');
+  writeWhole(stateDir, INCARNATION_FILE, incarnation);
+  return incarnation;
+}
+
+/**
+ * Replaces a damaged file, and creates the file for an open loss that an older release has found.
+ *
+ * @returns null if the store has never lost records
+ */
+export function loadIncarnation(stateDir: string): string | null {
+  const file = join(stateDir, INCARNATION_FILE);
+  if (!existsSync(file)) return existsSync(join(stateDir, LOSS_FILE)) ? renewIncarnation(stateDir) : null;
+  const text = readFileSync(file, 'utf8');
+  return /^[0-9a-f]{32}$/.test(text) ? text : renewIncarnation(stateDir);
 }
 
 /** The file with the members' addresses. It is replaced atomically, and a slow disk does not block the node. */

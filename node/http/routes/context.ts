@@ -22,6 +22,8 @@ export interface RouteContext extends WriterCheck, ReaderCheck {
   ) => void;
   /** aborted when the server begins to close */
   readonly closing: AbortSignal;
+  /** of the store; null: it has never lost records */
+  readonly incarnation: string | null;
   readonly limits: RouteLimits;
 }
 

@@ -36,7 +36,8 @@ const JSON_TYPE = 'application/json; charset=utf-8';
 
 /** `/api/lattice/state`, `/api/lattice/state/:key`, `/api/lattice/entry` and `/api/lattice/delete-prefix` */
 export function keyRoutes(context: RouteContext): Router {
-  const { api, admission, assertWriter, limits } = context;
+  const { api, admission, assertWriter, incarnation, limits } = context;
+  const incarnationText = incarnation === null ? '' : `"incarnation":"${incarnation}"`;
   const idempotency = new IdempotencyCache(context.credentialOf, limits.idempotency);
   const backpressure = new Backpressure(admission, limits.bodyBytesMax);
   const router = newRouter();
@@ -148,8 +149,9 @@ export function keyRoutes(context: RouteContext): Router {
       if (match !== null && !includes(match, entry.version)) throw unmatched(request, entry.version);
       // A proof changes with the root, so the key's version cannot be the ETag of an answer with a proof.
       if (proof === null) response.set({ ETag: etag(entry.version), 'Cache-Control': 'no-cache' });
+      const fieldsText = [extraText, incarnationText].filter((text) => text !== '').join(',');
       if (proof === null && includes(noneMatch, entry.version)) response.status(304).end();
-      else response.type('json').send(entryResponseText(entry, extraText));
+      else response.type('json').send(entryResponseText(entry, fieldsText));
     };
     if (isProofWanted) return prove(request, key, show);
     const read = api.read(key);

@@ -20,7 +20,7 @@ const FORCED = { p2p: 'P2P', http: 'HTTP', auto: null } as const;
 
 /** The identity, the list of nodes, the choice of the lung, membership, and gaps in the audit log. */
 export function nodeRoutes(context: RouteContext): Router {
-  const { api, assertOperator, audit } = context;
+  const { api, assertOperator, audit, incarnation } = context;
   const router = newRouter();
 
   router
@@ -31,6 +31,7 @@ export function nodeRoutes(context: RouteContext): Router {
         success: true,
         peer_id: status.peerId,
         listen_addrs: [...status.p2p.listenMultiaddrs],
+        ...(incarnation !== null && { incarnation }),
       });
     })
     .all(onlyMethods('GET, HEAD'));

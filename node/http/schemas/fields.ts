@@ -49,3 +49,11 @@ export const Key = z
       'You cannot write the keys `.` and `..`, because HTTP clients remove them from URLs, nor keys that begin with ' +
       '`\\0aethel/`, which belong to the cluster.',
   );
+
+export const Incarnation = z
+  .string()
+  .optional()
+  .describe(
+    'Names the store of the responding node, and changes whenever that store loses records or is restored. Writes ' +
+      'that only this node had may then be gone. Absent if that has never happened.',
+  );

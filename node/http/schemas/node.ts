@@ -1,6 +1,14 @@
 /** What a node says about itself and the members it knows. */
 import * as z from 'zod';
-import { Digest, EpochMs, ForcedModeSchema, LinkStateSchema, PeerId, SyncModeSchema } from './fields.ts';
+import {
+  Digest,
+  EpochMs,
+  ForcedModeSchema,
+  LinkStateSchema,
+  PeerId,
+  SyncModeSchema,
+  Incarnation,
+} from './fields.ts';
 
 /** How many absent members a status lists; `absent_count` has the total. */
 export const ABSENT_TOLD_MAX = 64;
@@ -174,6 +182,7 @@ export const IdentityResponse = z.object({
   success: z.literal(true),
   peer_id: PeerId,
   listen_addrs: z.array(z.string()).describe('Addresses on which P2P listens.'),
+  incarnation: Incarnation,
 });
 export type IdentityResponse = z.infer<typeof IdentityResponse>;
 

@@ -1,6 +1,6 @@
 /** Answers about the replicated state: its root, entries and writes. */
 import * as z from 'zod';
-import { Digest, EpochMs, PeerId, Version } from './fields.ts';
+import { Digest, EpochMs, PeerId, Version, Incarnation } from './fields.ts';
 
 const StateSize = z.number().int().nonnegative().describe('Keys that have a value.');
 
@@ -90,7 +90,12 @@ const proof = ProofResponse.optional().describe(
   'Proves offline that the key has this value, or none, under a signed root. Present with `proof=1`.',
 );
 
-export const EntryResponse = z.object({ success: z.literal(true), ...entryFields, proof });
+export const EntryResponse = z.object({
+  success: z.literal(true),
+  ...entryFields,
+  incarnation: Incarnation,
+  proof,
+});
 export type EntryResponse = z.infer<typeof EntryResponse>;
 
 const pageFields = {
