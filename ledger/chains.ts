@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { LatticeError, type Json, type LatticeClient, type Sibling } from '../client/index.ts';
 import { Book, type Kept } from './core/book.ts';
-import type { Call, Reading, Register } from './core/proposer.ts';
+import { BLANK_REGISTER, type Call, type Reading, type Register } from './core/proposer.ts';
 import { isRecovery, type Entry } from './core/schema.ts';
 import { oldestOf, quorumOf, type State } from './core/state.ts';
 import { jsonIn, type Keys, type Statement } from './keys.ts';
@@ -24,7 +24,14 @@ const PART_CHARACTERS = 30_000;
 const DELETES_MAX = 500;
 
 const Ballot = z.string().regex(/^\d{16}\.\d{16}$/);
-const Stored = z.object({ promised: Ballot, ballot: Ballot.optional(), entry: z.unknown().optional() });
+const Stored = z.object({
+  promised: Ballot,
+  ballot: Ballot.optional(),
+  entry: z.unknown().optional(),
+  restoration: Ballot.optional(),
+  incarnation: z.string().default(''),
+});
+type Stored = z.infer<typeof Stored>;
 
 type Found = { readonly value: Json; readonly siblings: readonly Sibling[] };
 
@@ -43,14 +50,30 @@ export class Chains {
     const witness = acceptor.slice(acceptor.indexOf('/') + 1);
     const key = this.#keyOf(this.#site, `register/${acceptor}`);
     const client = await this.#nodes.named(witness);
-    const written = write && (await replace(client, key, storedOf(write.register), write.version));
+    const written = write && (await replace(client, key, storedOf(write), write.version));
     const found = await client.get(key);
-    const version = found?.version ?? null;
-    if (write === null || written === null || written !== version)
-      return { register: this.#registerIn(found), version, isVote: false };
-    if (found?.author === witness) return { register: write.register, version, isVote: true };
-    this.#nodes.forget(witness);
-    throw new LatticeError(`The URL of the witness ${witness} leads to ${found?.author} now.`, 0);
+    if (found === null)
+      return { register: BLANK_REGISTER, version: null, isVote: false, incarnation: null, isLost: false };
+
+    const { version, author } = found;
+    const isWritten = write !== null && written === version;
+    if (isWritten && author !== witness) {
+      this.#nodes.forget(witness);
+      throw new LatticeError(`The URL of the witness ${witness} leads to ${author} now.`, 0);
+    }
+
+    const incarnation = found.incarnation ?? '';
+    // mutation point: ledger-lost-votes
+    const isCurrent = (stored: Pick<Stored, 'incarnation'>): boolean => stored.incarnation === incarnation;
+    if (isWritten && isCurrent(write))
+      return { register: write.register, version, isVote: true, incarnation, isLost: false };
+
+    const own = [found, ...found.siblings].filter((one) => one.author === witness);
+    const current = own.flatMap(({ value }) => Stored.safeParse(value).data ?? []).filter(isCurrent);
+    const isLost = current.length === 0;
+    // A register also seems lost if the URL has led to another node.
+    if (isLost) this.#nodes.forget(witness);
+    return { register: this.#mergeRegisters(current), version, isVote: false, incarnation, isLost };
   }
 
   publish({ sequence, sealed }: Kept, copies: number): Promise<void> {
@@ -139,11 +162,8 @@ export class Chains {
     return { lost, contested };
   }
 
-  /** Concurrent values are merged as if the acceptor had seen them all. A damaged one counts as lost. */
-  #registerIn(found: Found | null): Register {
-    const all = (found === null ? [] : valuesOf(found)).flatMap(
-      (value) => Stored.safeParse(value).data ?? [],
-    );
+  /** Concurrent values are merged as if the acceptor had seen them all. */
+  #mergeRegisters(all: readonly Stored[]): Register {
     const accepted = all.flatMap(({ ballot, entry: sealed }) => {
       const entry = this.#keys.openEntry(sealed, this.#site);
       return entry === null || ballot === undefined ? [] : { ballot, entry };
@@ -152,7 +172,12 @@ export class Chains {
       a.ballot === b.ballot ? a.entry.sequence - b.entry.sequence : a.ballot < b.ballot ? -1 : 1,
     );
     const promises = all.map(({ promised }) => promised).sort();
-    return { promised: promises.at(-1) ?? '', accepted: accepted.at(-1) ?? null };
+    const marks = all.map(({ restoration = '' }) => restoration).sort();
+    return {
+      promised: promises.at(-1) ?? '',
+      accepted: accepted.at(-1) ?? null,
+      restoration: marks.at(-1) ?? '',
+    };
   }
 
   #entriesIn(values: readonly Json[], site: string, sequence: number): readonly Entry[] {
@@ -231,8 +256,14 @@ async function replace(
   }
 }
 
-function storedOf({ promised, accepted }: Register): Json {
-  return { promised, ...(accepted && { ballot: accepted.ballot, entry: accepted.entry.sealed }) };
+function storedOf({ register, incarnation }: NonNullable<Call['write']>): Json {
+  const { promised, accepted, restoration } = register;
+  return {
+    promised,
+    ...(accepted && { ballot: accepted.ballot, entry: accepted.entry.sealed }),
+    ...(restoration !== '' && { restoration }),
+    ...(incarnation !== '' && { incarnation }),
+  };
 }
 
 function valuesOf({ value, siblings }: Found): readonly Json[] {

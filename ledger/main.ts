@@ -15,7 +15,7 @@ import { audit, type Audit } from './audit.ts';
 import { deadlineOf, homeOf, type Entry } from './core/schema.ts';
 import { Directory, newKey } from './directory.ts';
 import { jsonIn, Keys, publicKeyOf, type Proven } from './keys.ts';
-import { Nodes, peerIdAt } from './nodes.ts';
+import { fetchIdentity, Nodes, type NodeIdentity } from './nodes.ts';
 import { Service } from './service.ts';
 
 const EXIT = { violation: 1, usage: 2 } as const;
@@ -113,7 +113,10 @@ orderCommand('configure', 'replaces the key or the witnesses of the site')
   .option(...KEY)
   .option(...WITNESSES)
   .option(...TOKEN_FILE)
-  .action((options: OrderOptions) => order(options, (config) => ({ type: 'configure', ...config })));
+  // The registers stay in use, so this order must not declare a lost one to be new.
+  .action((options: OrderOptions) =>
+    order(options, ({ public_key, witnesses }) => ({ type: 'configure', public_key, witnesses })),
+  );
 orderCommand('recover', 'continues a lost site on new witnesses; its old processes must be off for good')
   .requiredOption('--after <hash>', 'of the last entry that stays, from GET /sites')
   .requiredOption(...KEY)
@@ -155,14 +158,14 @@ async function init(
     sites.map(async (given) => {
       const [, name, nodes = ''] = /^([^=]*)=(.+)$/.exec(given) ?? [];
       if (name === undefined || name === OPERATOR) throw new Error(`${given} must be NAME=NODE,NODE,NODE`);
-      return { name, key: newKey(), witnesses: await peerIdsOf(nodes.split(','), options, NODE_WAIT.tries) };
+      return { name, key: newKey(), naming: await nameWitnesses(nodes.split(','), options, NODE_WAIT.tries) };
     }),
   );
   const keys = new Keys({
     version: 2,
     operator_key: publicKeyOf(operator.key),
     checkpoint_every: Number(options.checkpointEvery),
-    sites: parties.map(({ name, key, witnesses }) => ({ name, public_key: publicKeyOf(key), witnesses })),
+    sites: parties.map(({ name, key, naming }) => ({ name, public_key: publicKeyOf(key), ...naming })),
     accounts: accounts.map((given) => {
       const [, name, centavos] = /^(.*)=(\d+)$/.exec(given) ?? [];
       if (name === undefined) throw new Error(`${given} must be NAME=CENTAVOS`);
@@ -212,7 +215,10 @@ async function serve(
 }
 
 /** @param actionOf gets the key and the witnesses: those of the options, else those that the site has */
-async function order(options: OrderOptions, actionOf: (config: object) => object): Promise<void> {
+async function order(
+  options: OrderOptions,
+  actionOf: (config: Record<string, unknown>) => object,
+): Promise<void> {
   const directory = new Directory(options.dir);
   const keys = directory.readKeys();
   const operatorKey = directory.privateKeyOf(keys.genesis.operator_key);
@@ -233,9 +239,11 @@ async function order(options: OrderOptions, actionOf: (config: object) => object
   const { site, sites = [] } = Sites.safeParse(await ask('/sites')).data ?? {};
   const own = sites.find(({ name }) => name === site);
   if (own === undefined) throw new Error(`no site of a ledger answers at ${options.at}`);
-  const witnesses = options.witnesses ? await peerIdsOf(options.witnesses, options, 1) : own['witnesses'];
+  const naming = options.witnesses
+    ? await nameWitnesses(options.witnesses, options, 1)
+    : { witnesses: own['witnesses'] };
   const number = Number(options.number ?? own.orders + 1);
-  const action = actionOf({ public_key: options.key ?? own.public_key, witnesses });
+  const action = actionOf({ public_key: options.key ?? own.public_key, ...naming });
   const { outcome } = await ask(
     '/orders?wait_ms=30000',
     keys.signOrder({ ...action, site, number }, operatorKey),
@@ -354,15 +362,26 @@ function receiptsIn(file: string, keys: Keys): readonly Proven[] {
   process.exit(EXIT.violation);
 }
 
-function peerIdsOf(nodes: readonly string[], options: Options, tries: number): Promise<string[]> {
+/** Returns the fields that name these witnesses in the genesis or an order. Only a URL reveals an incarnation. */
+async function nameWitnesses(nodes: readonly string[], options: Options, tries: number) {
   const token = latticeTokenOf(options);
-  const peerIdOf = (url: string, left: number): Promise<string> =>
-    peerIdAt(url, token).catch(async (error: Error) => {
+  const identify = (url: string, left: number): Promise<NodeIdentity> =>
+    fetchIdentity(url, token).catch(async (error: Error) => {
       if (left === 1) throw error;
       if (left % 10 === 5) console.error(`waiting for ${error.message}`);
-      return pause(NODE_WAIT.everyMs).then(() => peerIdOf(url, left - 1));
+      return pause(NODE_WAIT.everyMs).then(() => identify(url, left - 1));
     });
-  return Promise.all(nodes.map(async (node) => (node.includes('://') ? peerIdOf(node, tries) : node)));
+  const identities = await Promise.all(
+    nodes.map(async (node): Promise<NodeIdentity> =>
+      node.includes('://') ? identify(node, tries) : { peerId: node },
+    ),
+  );
+
+  const witnesses = identities.map(({ peerId }) => peerId);
+  const losses = identities.flatMap(({ peerId, incarnation }) =>
+    incarnation === undefined ? [] : [[peerId, incarnation] as const],
+  );
+  return { witnesses, ...(losses.length > 0 && { incarnations: Object.fromEntries(losses) }) };
 }
 
 function latticeTokenOf({ latticeTokenFile: file }: Options): string | undefined {

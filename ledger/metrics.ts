@@ -21,6 +21,9 @@ export function metricsOf(service: Service): () => Promise<string> {
   const ballots = new Counter(about('ballots_total', 'Ballots that it has taken.'));
   const serving = new Gauge(about('serving', '1 while its status is serving.'));
   const witnesses = new Gauge(about('witnesses_reachable', 'Witnesses that answered their last call.'));
+  const lost = new Gauge(
+    about('registers_lost', 'Witnesses that have no vote until their register is restored.'),
+  );
   const waiting = new Gauge(about('transfers_waiting', 'Transfers without an outcome.'));
   const sequence = new Gauge(about('sequence', 'The last entry that it has of each chain.', 'site'));
   events.on('repaired', () => repairs.inc());
@@ -33,6 +36,7 @@ export function metricsOf(service: Service): () => Promise<string> {
     ballots.inc(site.proposer.ballots);
     serving.set(Number(service.status.status === 'serving'));
     witnesses.set(site.proposer.reachable);
+    lost.set(site.proposer.lost.length);
     waiting.set(site.waiting);
     for (const [name, { state }] of site.books) sequence.set({ site: name }, state.head.sequence);
     return registry.metrics();

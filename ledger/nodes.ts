@@ -9,6 +9,12 @@ export interface NodesOptions {
   readonly token?: string | undefined;
 }
 
+export interface NodeIdentity {
+  readonly peerId: string;
+  /** of its store; absent if the store has never lost records */
+  readonly incarnation?: string | undefined;
+}
+
 /** Every call names its node, and reads what that node has. So there is no session, and no second endpoint. */
 const CLIENT = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
 /** After this, or three times the usual wait, the next node is asked too. Earlier tries would add to an overload. */
@@ -36,7 +42,8 @@ export class Nodes {
     const { urls, token } = this.#options;
     const find = async (url: string, i: number): Promise<LatticeClient> => {
       const client = this.clients[i];
-      if (client === undefined || (await peerIdAt(url, token)) !== peerId) throw new Error('another node');
+      if (client === undefined || (await fetchIdentity(url, token)).peerId !== peerId)
+        throw new Error('another node');
       return client;
     };
     const client = this.#identified.get(peerId) ?? (await Promise.any(urls.map(find)).catch(() => null));
@@ -86,16 +93,17 @@ export class Nodes {
 }
 
 /** @throws LatticeError */
-export async function peerIdAt(url: string, token?: string): Promise<string> {
+export async function fetchIdentity(url: string, token?: string): Promise<NodeIdentity> {
   const headers = token ? { Authorization: `Bearer ${token}` } : {};
   const init = { headers, signal: AbortSignal.timeout(CLIENT.tryMs) };
   const answer: unknown = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init)
     .then((response) => response.json())
     .catch(() => null);
-  const { peer_id: peerId, detail = 'No node answers.' } = Object(answer) as Record<
-    string,
-    string | undefined
-  >;
+  const {
+    peer_id: peerId,
+    incarnation,
+    detail = 'No node answers.',
+  } = Object(answer) as Record<string, string | undefined>;
   if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, 0);
-  return peerId;
+  return { peerId, incarnation };
 }

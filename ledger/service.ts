@@ -271,6 +271,7 @@ export class Service {
     const facts = {
       ...status,
       witnesses: site.proposer.reachable,
+      lostRegisters: site.proposer.lost,
       unreachable,
       troubles: [...site.troubles.values()],
     };
@@ -278,7 +279,8 @@ export class Service {
     this.#logged = JSON.stringify(facts);
     const needsOperator =
       ['incomplete', 'no-key', 'forked'].includes(status.status) || site.troubles.size > 0;
-    const level = needsOperator ? 'error' : status.status === 'paused' ? 'warn' : 'info';
+    const isDegraded = status.status === 'paused' || facts.lostRegisters.length > 0;
+    const level = needsOperator ? 'error' : isDegraded ? 'warn' : 'info';
     this.#modules.logger.log(level, 'status changed', { ...facts, lastError: this.#trouble });
     this.#trouble = null;
   }

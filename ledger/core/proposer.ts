@@ -4,9 +4,16 @@
  *
  * There is no leader election and no lease. Whichever process has work takes a higher ballot, which fences the others.
  * A register holds one entry, so the caller proposes the next only after it has published the one before.
- * model/register.pml checks this.
+ *
+ * A witness that loses records gets a new incarnation, and its register is lost: it has no vote, whatever copy the
+ * lattice has returned to it. A proposer that sees this takes a new ballot, and marks the other registers with it. Once
+ * a quorum of them has promised, it writes their newest entry into the lost register. A rival may still hold a vote
+ * that the witness has forgotten, so every proposer gives up its ballot when it sees a new mark or a new incarnation.
+ *
+ * model/register.pml checks all this.
  *
  * @see Lamport 2001, "Paxos made simple"; Chockler and Malkhi 2005, "Active Disk Paxos"
+ * @see Michael, Ports, Sharma and Szekeres 2017, "Recovering shared objects without stable storage"
  */
 import type { Entry } from './schema.ts';
 import { quorumOf } from './state.ts';
@@ -15,7 +22,11 @@ import { quorumOf } from './state.ts';
 export interface Register {
   readonly promised: string;
   readonly accepted: { readonly ballot: string; readonly entry: Entry } | null;
+  /** the mark: the last ballot whose proposer knew of a lost register; '': there was none */
+  readonly restoration: string;
 }
+
+export const BLANK_REGISTER: Register = { promised: '', accepted: null, restoration: '' };
 
 export interface Reading {
   readonly register: Register;
@@ -23,6 +34,10 @@ export interface Reading {
   readonly version: string | null;
   /** this witness has just stored it for us. Anything else may be a copy, or not be on its disk yet */
   readonly isVote: boolean;
+  /** of the witness's store; '': it has never lost records; null: unknown, because the key has no value */
+  readonly incarnation: string | null;
+  /** the key has a value, but none that was written at this witness in this incarnation. `register` is blank */
+  readonly isLost: boolean;
 }
 
 /** Writes, unless `write` is null, and then reads. @see Proposer.answered */
@@ -30,7 +45,15 @@ export interface Call {
   readonly type: 'call';
   /** the register's name */
   readonly acceptor: string;
-  readonly write: Pick<Reading, 'register' | 'version'> | null;
+  /** `incarnation`: the register is valid only while the witness has this one */
+  readonly write: (Pick<Reading, 'register' | 'version'> & { readonly incarnation: string }) | null;
+}
+
+/** What a witness's readings have shown about losses. It outlasts failed calls. */
+interface LossHistory {
+  readonly incarnation: string;
+  readonly restoration: string;
+  readonly isLost: boolean;
 }
 
 interface Acceptor {
@@ -54,7 +77,10 @@ export class Proposer {
   ballots = 0;
   readonly #random: () => number;
   readonly #acceptors = new Map<string, Acceptor>();
+  readonly #histories = new Map<string, LossHistory>();
   #names: readonly string[] = [];
+  /** by name: the incarnation for which a register is first written */
+  #firstIncarnations: ReadonlyMap<string, string> = new Map();
   #ballot: string | null = null;
   #proposal: Entry | null = null;
   /** the recent mean of those that succeeded */
@@ -94,15 +120,37 @@ export class Proposer {
     return this.#current().filter(({ hasFailed }) => !hasFailed).length;
   }
 
-  /** Of the accepted entries with the highest sequence, that of the highest ballot. It may be final. */
-  get newest(): Entry | null {
-    const accepted = this.#current().flatMap(({ reading }) => reading?.register.accepted ?? []);
-    accepted.sort((a, b) => b.entry.sequence - a.entry.sequence || (a.ballot < b.ballot ? 1 : -1));
-    return accepted[0]?.entry ?? null;
+  /** The names of the registers that have no vote until they are restored. */
+  get lost(): readonly string[] {
+    return this.#names.filter((name) => this.#histories.get(name)?.isLost === true);
   }
 
-  /** Names the registers that decide the next entry. Promises of others do not count for it. */
-  use(names: readonly string[]): void {
+  /** Whether a register is lost, or has no value. Only a write shows whether such a register is lost or new. */
+  get needsRestoration(): boolean {
+    return this.lost.length > 0 || this.#current().some(({ reading }) => reading?.version === null);
+  }
+
+  /** The reachable witnesses whose registers are not lost. */
+  get voters(): number {
+    const { lost } = this;
+    return this.#names.filter(
+      (name) => !lost.includes(name) && this.#acceptors.get(name)?.hasFailed === false,
+    ).length;
+  }
+
+  /** Of the accepted entries with the highest sequence, that of the highest ballot. It may be final. */
+  get newest(): Entry | null {
+    return this.#findNewestAccepted()?.entry ?? null;
+  }
+
+  /**
+   * Names the registers that decide the next entry. Promises of others do not count for it.
+   *
+   * @param firstIncarnations by name: the incarnation in which the witness may lack the register without having lost it
+   */
+  use(firstIncarnations: ReadonlyMap<string, string>): void {
+    const names = [...firstIncarnations.keys()];
+    this.#firstIncarnations = firstIncarnations;
     if (names.join() !== this.#names.join()) this.release();
     this.#names = names;
     for (const name of names)
@@ -148,9 +196,31 @@ export class Proposer {
       reading,
       calledAt: null,
       hasFailed,
-      retryAt: hasFailed ? now + RETRY_MS : 0,
+      retryAt: hasFailed || reading.isLost ? now + RETRY_MS : 0,
     });
-    if (this.#ballot === null || reading === null || !this.#isFencedBy(reading.register)) return;
+    if (reading === null) return;
+
+    const hasNewLoss = this.#recordLosses(name, reading);
+    if (this.#ballot !== null && this.#isFencedBy(reading.register)) this.#yield(now);
+    if (hasNewLoss) this.release();
+  }
+
+  /** @returns whether the reading shows a loss or a rival's restoration that was unknown when the ballot was taken */
+  #recordLosses(name: string, { register: { restoration }, incarnation, isLost }: Reading): boolean {
+    const known = this.#histories.get(name) ?? {
+      incarnation: this.#getFirstIncarnation(name),
+      restoration: '',
+      isLost: false,
+    };
+    const current = { incarnation: incarnation ?? known.incarnation, restoration, isLost };
+    this.#histories.set(name, current);
+
+    const isNewLoss = current.incarnation !== known.incarnation || (isLost && !known.isLost);
+    const isNewMark = restoration !== known.restoration && restoration !== this.#ballot;
+    return isNewLoss || isNewMark;
+  }
+
+  #yield(now: number): void {
     const turnMs = Math.min(
       Math.max(TURN.msMin, TURN.calls * this.#callMs) * 2 ** this.#defeats++,
       TURN.msMax,
@@ -164,22 +234,42 @@ export class Proposer {
     return this.#names.flatMap((name): Call | [] => {
       const acceptor = this.#acceptors.get(name);
       if (acceptor?.calledAt !== null || now < acceptor.retryAt) return [];
-      const write = acceptor.reading === null ? null : this.#writeAfter(acceptor.reading);
-      if (acceptor.reading !== null && write === null) return [];
+      const write = acceptor.reading === null ? null : this.#writeAfter(name, acceptor.reading);
+      // A lost register is read again and again, because a rival may restore it.
+      if (acceptor.reading?.isLost === false && write === null) return [];
       acceptor.calledAt = now;
       return { type: 'call', acceptor: name, write };
     });
   }
 
-  #writeAfter({ register, version, isVote }: Reading): Call['write'] {
+  #writeAfter(name: string, reading: Reading): Call['write'] {
+    const { register, version, isVote, isLost } = reading;
     const [ballot, entry] = [this.#ballot, this.#proposal];
     if (ballot === null || this.#isFencedBy(register)) return null;
     if (isVote && register.promised === ballot && (entry === null || this.#hasProposal(register)))
       return null;
+    if (isLost && !this.isPrepared) return null;
+
+    const earlier = isLost ? this.#findNewestAccepted() : register.accepted;
     return {
-      register: { promised: ballot, accepted: entry === null ? register.accepted : { ballot, entry } },
+      register: {
+        promised: ballot,
+        accepted: entry === null ? earlier : { ballot, entry },
+        restoration: this.lost.length > 0 ? ballot : register.restoration,
+      },
       version,
+      incarnation: reading.incarnation ?? this.#getFirstIncarnation(name),
     };
+  }
+
+  #getFirstIncarnation(name: string): string {
+    return this.#firstIncarnations.get(name) ?? '';
+  }
+
+  #findNewestAccepted(): Register['accepted'] {
+    const accepted = this.#current().flatMap(({ reading }) => reading?.register.accepted ?? []);
+    accepted.sort((a, b) => b.entry.sequence - a.entry.sequence || (a.ballot < b.ballot ? 1 : -1));
+    return accepted[0] ?? null;
   }
 
   #isFencedBy({ promised }: Register): boolean {

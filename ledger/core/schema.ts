@@ -18,7 +18,17 @@ const Witnesses = z
   .min(3, 'a site needs 3 to 7 witnesses')
   .max(7, 'a site needs 3 to 7 witnesses')
   .refine(areDistinct, 'the witnesses must be different nodes');
-const SiteEntry = z.strictObject({ name: SiteName, public_key: PublicKey, witnesses: Witnesses });
+/**
+ * By peer id: the incarnations of witnesses that lost records before they got their first register. Such a loss cannot
+ * concern a vote.
+ */
+const Incarnations = z.record(z.string().max(64), z.string().max(64)).optional();
+const SiteEntry = z.strictObject({
+  name: SiteName,
+  public_key: PublicKey,
+  witnesses: Witnesses,
+  incarnations: Incarnations,
+});
 
 /** `shares` has one amount for each site, in their order. `checkpoint_every` counts operations: see book.ts. */
 export const Genesis = z
@@ -67,6 +77,7 @@ export const Order = z.discriminatedUnion('type', [
     ...addressed,
     public_key: PublicKey,
     witnesses: Witnesses,
+    incarnations: Incarnations,
     after: Hash,
   }),
 ]);

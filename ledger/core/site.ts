@@ -9,7 +9,7 @@ import { propose, type Waiting } from './proposal.ts';
 import { Proposer, type Call, type Reading } from './proposer.ts';
 import { isRecovery } from './schema.ts';
 import type { Entry, EntryBody, Genesis, SignedOrder, Transfer } from './schema.ts';
-import { channelOf, quorumOf, type State } from './state.ts';
+import { channelOf, getFirstIncarnation, quorumOf, type State } from './state.ts';
 
 export interface SiteModules {
   readonly genesis: Genesis;
@@ -56,7 +56,7 @@ export type Effect =
 
 /**
  *     starting     it reads the chains, and asks its witnesses where its own ends
- *     paused       too few witnesses answer, or its last entry does not reach enough nodes
+ *     paused       too few witnesses answer or have a vote, or its last entry does not reach enough nodes
  *     incomplete   its chain has an entry that it cannot read or apply
  *     no-key       it lacks the private key that the chain names
  *     forked       the chain has gone on without it; it never decides again
@@ -81,6 +81,8 @@ const DEFER_MS = 1_000;
 const IDLE_MS = 700;
 /** An idle process reads the registers, for its status and for an entry that a dead process has not published. */
 const INSPECT_EVERY_MS = 3_000;
+/** An idle process tries to restore a lost register, and pauses in between so that it does not fence a busy rival. */
+const RESTORE = { everyMs: 4_000, forMs: 2_000 };
 /** An entry usually takes 20 to 100 ms. */
 const STUCK_MS = 2_000;
 
@@ -113,6 +115,8 @@ export class Site {
   /** when a read of our chain last ended */
   #informedAt = -Infinity;
   #inspectedAt = 0;
+  /** when it last began to restore a register while it was idle */
+  #restoringSince = -Infinity;
 
   constructor(modules: SiteModules, name: string) {
     [this.#modules, this.name] = [modules, name];
@@ -149,6 +153,8 @@ export class Site {
         status: 'paused',
         reason: `Only ${this.proposer.reachable} of ${state.witnesses.length} witnesses answer.`,
       };
+    if (this.proposer.voters < quorumOf(state.witnesses.length))
+      return { status: 'paused', reason: this.#describeLostVotes(state) };
     if (!this.hasStarted) return { status: 'starting', reason: 'The site is reading its chain.' };
     if (!this.#modules.hasKey(state.key))
       return { status: 'no-key', reason: `No key file has ${state.key}.` };
@@ -168,6 +174,15 @@ export class Site {
       this.#effects.push(...this.proposer.calls(now));
     }
     return this.#effects.splice(0);
+  }
+
+  #describeLostVotes({ witnesses }: State): string {
+    const { lost } = this.proposer;
+    const canRestore = witnesses.length - lost.length >= quorumOf(witnesses.length);
+    const remedy = canRestore
+      ? 'Start the other witnesses, which restore them.'
+      : 'Too few are left to restore them. The operator must give the order `recover`.';
+    return `${lost.length} of ${witnesses.length} witnesses have lost their votes. ${remedy}`;
   }
 
   #take(input: Input, now: number): void {
@@ -308,8 +323,11 @@ export class Site {
     }
     const ordered = this.#ordered(book, wallMs);
     const isRecovering = ordered !== null && ordered.state.epoch > book.state.epoch;
-    const { epoch, witnesses } = isRecovering ? ordered.state : book.state;
-    proposer.use(witnesses.map((witness) => `${epoch}/${witness}`));
+    const deciding = isRecovering ? ordered.state : book.state;
+    const { epoch, witnesses } = deciding;
+    proposer.use(
+      new Map(witnesses.map((one) => [`${epoch}/${one}`, getFirstIncarnation(book.genesis, deciding, one)])),
+    );
     if (proposer.proposal !== null) return;
 
     const isBehind = !isRecovering && this.#isBehind(book.state);
@@ -321,8 +339,7 @@ export class Site {
       draft !== null && draft.operations.length > 0 && this.#modules.hasKey(draft.state.key) ? draft : null;
     if (this.hasStarted && !isBehind && unfinished === null && body === null) {
       this.#dueSince = Infinity;
-      if (now - this.#workedAt > IDLE_MS) proposer.release();
-      return;
+      return this.#idle(now, wallMs);
     }
     [this.#dueSince, this.#workedAt] = [Math.min(this.#dueSince, now), now];
     const isUrgent = !this.hasStarted || this.#isLastWriter || this.#waiting.size > 0 || ordered !== null;
@@ -337,6 +354,16 @@ export class Site {
     if (!proposer.isPrepared || this.#published < book.state.head.sequence) return;
     const entry = unfinished ?? (body && this.#seal(body));
     if (entry !== null) proposer.propose(entry);
+  }
+
+  /** A ballot restores lost registers, also without an entry. */
+  #idle(now: number, wallMs: number): void {
+    const { proposer } = this;
+    const { needsRestoration } = proposer;
+    if (needsRestoration && now - this.#restoringSince > RESTORE.everyMs) this.#restoringSince = now;
+
+    if (needsRestoration && now - this.#restoringSince < RESTORE.forMs) proposer.prepare(now, wallMs);
+    else if (now - this.#workedAt > IDLE_MS) proposer.release();
   }
 
   /** An order has an entry of its own. One that the rules refuse by now is dropped. */

@@ -1,5 +1,5 @@
 /** What follows from one site's chain, apart from its shares and ids. It is plain data, and a checkpoint has it all. */
-import type { Exchange, Order, SignedOrder } from './schema.ts';
+import type { Exchange, Genesis, Order, SignedOrder } from './schema.ts';
 
 /** A site has at most this many open requests to one peer. So that peer need not remember older grants. */
 export const EXCHANGES_MAX = 200;
@@ -66,6 +66,13 @@ export function inTransit(donor: State, requester: State): readonly Exchange[] {
 /** The first entry that the site remembers. */
 export function oldestOf({ segments, tail }: State): number {
   return (segments[0] ?? tail).from;
+}
+
+/** The incarnation in which a witness may lack a register without having lost it. '': it had never lost records. */
+export function getFirstIncarnation(genesis: Genesis, { site, authority }: State, witness: string): string {
+  const naming = authority?.order ?? genesis.sites.find(({ name }) => name === site);
+  const incarnations = naming !== undefined && 'incarnations' in naming ? naming.incarnations : undefined;
+  return incarnations?.[witness] ?? '';
 }
 
 /** Any two majorities share a witness. Those of an even number share two, and so survive one rolled-back disk. */

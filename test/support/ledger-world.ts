@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { seeded } from '../../chaos/core/util/seeded.ts';
 import { beginnings, Book, decisionAt, type Snapshot } from '../../ledger/core/book.ts';
-import type { Register } from '../../ledger/core/proposer.ts';
+import { BLANK_REGISTER, type Call, type Reading, type Register } from '../../ledger/core/proposer.ts';
 import { Order } from '../../ledger/core/schema.ts';
 import type { Entry, EntryBody, Genesis, Outcome, Transfer } from '../../ledger/core/schema.ts';
 import { Site, TICK_MS, type Effect, type Input } from '../../ledger/core/site.ts';
@@ -10,6 +10,12 @@ import { oldestOf } from '../../ledger/core/state.ts';
 
 const EPOCH_MS = 1_800_000_000_000;
 export const WITNESSES = { north: ['n1', 'n2', 'n5'], south: ['n3', 'n4', 'n5'] };
+
+interface StoredRegister {
+  readonly register: Register;
+  readonly version: string;
+  readonly incarnation: string;
+}
 
 /** Ana and Bia each have 100 at each site. */
 export class World {
@@ -27,7 +33,9 @@ export class World {
   readonly random: () => number;
   readonly genesis: Genesis;
   /** by site and name */
-  readonly registers = new Map<string, { readonly register: Register; readonly version: string }>();
+  readonly registers = new Map<string, StoredRegister>();
+  /** by witness; absent: it has never lost records */
+  readonly incarnations = new Map<string, string>();
   /** by site, then by sequence */
   readonly published = new Map<string, Map<number, Entry>>();
   readonly #checkpoints = new Map<string, Snapshot>();
@@ -75,6 +83,17 @@ export class World {
 
   restart(at: number): void {
     this.processes[at] = this.start(this.process(at).name);
+  }
+
+  /** The witness notices that it has lost its records. The lattice returns those that `copies` has. */
+  loseRecords(witness: string, copies: ReadonlyMap<string, StoredRegister> = new Map()): void {
+    this.incarnations.set(witness, String((this.#count += 1)));
+    for (const key of this.registers.keys()) {
+      if (!key.endsWith(`/${witness}`)) continue;
+      const copy = copies.get(key);
+      if (copy === undefined) this.registers.delete(key);
+      else this.registers.set(key, copy);
+    }
   }
 
   process(at: number): Site {
@@ -134,19 +153,15 @@ export class World {
     const { name: site } = process;
     switch (effect.type) {
       case 'call': {
-        const { acceptor, write } = effect;
-        const key = `${site} ${acceptor}`;
+        const { acceptor } = effect;
         const isLost = (): boolean =>
           this.down.has(acceptor.split('/')[1] ?? '') || this.random() < this.loss;
         const answer = (reading: Extract<Input, { type: 'answered' }>['reading']): void =>
           this.#soon(() => this.step(process, { type: 'answered', acceptor, reading }));
         return this.#soon(() => {
           if (isLost()) return answer(null);
-          const isVote = write !== null && write.version === (this.registers.get(key)?.version ?? null);
-          if (isVote)
-            this.registers.set(key, { register: write.register, version: String((this.#count += 1)) });
-          const blank = { register: { promised: '', accepted: null }, version: null };
-          answer(isLost() ? null : { ...(this.registers.get(key) ?? blank), isVote });
+          const reading = this.#call(site, effect);
+          answer(isLost() ? null : reading);
         });
       }
       case 'publish':
@@ -183,6 +198,20 @@ export class World {
         for (const sequence of stored?.keys() ?? []) if (sequence < oldestOf(state)) stored?.delete(sequence);
       }
     }
+  }
+
+  #call(site: string, { acceptor, write }: Call): Reading {
+    const key = `${site} ${acceptor}`;
+    const isWritten = write !== null && write.version === (this.registers.get(key)?.version ?? null);
+    if (isWritten) this.registers.set(key, { ...write, version: String((this.#count += 1)) });
+
+    const stored = this.registers.get(key);
+    if (stored === undefined)
+      return { register: BLANK_REGISTER, version: null, isVote: false, incarnation: null, isLost: false };
+    const incarnation = this.incarnations.get(acceptor.split('/')[1] ?? '') ?? '';
+    const isLost = stored.incarnation !== incarnation;
+    const register = isLost ? BLANK_REGISTER : stored.register;
+    return { register, version: stored.version, isVote: isWritten && !isLost, incarnation, isLost };
   }
 
   #read(process: Site, site: string): void {
