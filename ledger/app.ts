@@ -29,6 +29,7 @@ const PROBLEMS = {
   starting: 503,
   paused: 503,
   incomplete: 503,
+  'wrong-clock': 503,
   'no-key': 503,
   forked: 503,
 } as const;
@@ -110,7 +111,8 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
 
   app.get('/export', (_request, response) => {
     const { state, entries } = bookOf(service);
-    const head: Head = { site: site.name, ...state.head, time: Date.now() };
+    const time = requireTime(service, site.getAgreedTime(performance.now()));
+    const head: Head = { site: site.name, ...state.head, time };
     response
       .type('application/jsonl')
       .write(`${JSON.stringify(service.sign('head', JSON.stringify(head), state))}\n`);
@@ -144,10 +146,15 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
 
 async function decide(service: Service, transfers: readonly Transfer[], waitMs: number) {
   const { site } = service;
-  bookOf(service);
-  for (const { id, from, to } of transfers) {
-    requireHome(service, id);
-    if (deadlineOf(id) > Date.now() + DEADLINE_MS_MAX)
+  const before = bookOf(service);
+  for (const { id } of transfers) requireHome(service, id);
+  // A refusal tells the payer that nothing has changed, so an id that the site knows is never validated again.
+  const undecided = transfers.filter(({ id }) => !before.isUsed(id));
+  if (undecided.length === 0) return transfers.map((transfer) => answerOf(service, before, transfer));
+
+  const time = requireTime(service, site.getEntryTime(performance.now()));
+  for (const { id, from, to } of undecided.filter((one) => !site.isWaiting(one.id))) {
+    if (deadlineOf(id) > time + DEADLINE_MS_MAX)
       throw new Problem(
         'bad-request',
         `${id}: the deadline is more than ${DEADLINE_MS_MAX / 1_000} s ahead.`,
@@ -203,6 +210,7 @@ async function obey(service: Service, signed: SignedOrder, waitMs: number): Prom
   const taken = (): number => site.book?.state.orders ?? 0;
   await service.until(() => taken() >= order.number - 1, Math.min(waitMs, EARLIER_ORDER_MS));
   if (isDone()) return true;
+  if (order.type !== 'recover') requireTime(service, site.getEntryTime(performance.now()));
   if (order.type === 'configure' || order.type === 'recover') {
     const { witnesses, public_key: key } = order;
     if (!service.hasKey(key)) refuse('this process has no file with the new key');
@@ -248,6 +256,13 @@ function bookOf(service: Service): Book {
   throw status.status === 'serving'
     ? new Error('a serving site has a book')
     : new Problem(status.status, status.reason);
+}
+
+/** @param time null: the clocks do not agree, and the status says why */
+function requireTime({ status }: Service, time: number | null): number {
+  if (time !== null) return time;
+  if (status.status !== 'serving') throw new Problem(status.status, status.reason);
+  throw new Problem('wrong-clock', 'The clocks have only just come to agree. Repeat the request.');
 }
 
 function requireHome({ site }: Service, id: string): void {

@@ -1,6 +1,7 @@
 /** The nodes that a process talks to. A URL is only an address: the chain names witnesses by peer id. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { LatticeClient, LatticeError, type Json } from '../client/index.ts';
+import type { ClockReport } from './core/clocks.ts';
 
 export interface NodesOptions {
   /** base URLs, each of one node */
@@ -14,6 +15,9 @@ export interface NodeIdentity {
   /** of its store; absent if the store has never lost records */
   readonly incarnation?: string | undefined;
 }
+
+/** The range in which a node's clock was when it responded, in epoch ms. */
+type ClockRange = Pick<ClockReport, 'earliestMs' | 'latestMs'>;
 
 /** Every call names its node, and reads what that node has. So there is no session, and no second endpoint. */
 const CLIENT = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
@@ -50,6 +54,18 @@ export class Nodes {
     if (client === null) throw new LatticeError(`The witness ${peerId} answers at none of the URLs.`, 0);
     this.#identified.set(peerId, client);
     return client;
+  }
+
+  /** @throws LatticeError if this node does not report its time now */
+  async readClock(peerId: string): Promise<ClockReport> {
+    const { urls, token } = this.#options;
+    const url = urls[this.clients.indexOf(await this.named(peerId))] ?? '';
+    const requestedAt = performance.now();
+    const { peerId: responder, clock } = await fetchIdentity(url, token);
+    if (responder !== peerId) this.forget(peerId);
+    if (responder !== peerId || clock === null)
+      throw new LatticeError(`The witness ${peerId} reports no time.`, 0);
+    return { ...clock, requestedAt };
   }
 
   /** Its URL has led to another node. */
@@ -93,17 +109,22 @@ export class Nodes {
 }
 
 /** @throws LatticeError */
-export async function fetchIdentity(url: string, token?: string): Promise<NodeIdentity> {
+export async function fetchIdentity(
+  url: string,
+  token?: string,
+): Promise<NodeIdentity & { readonly clock: ClockRange | null }> {
   const headers = token ? { Authorization: `Bearer ${token}` } : {};
   const init = { headers, signal: AbortSignal.timeout(CLIENT.tryMs) };
-  const answer: unknown = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init)
-    .then((response) => response.json())
-    .catch(() => null);
-  const {
-    peer_id: peerId,
-    incarnation,
-    detail = 'No node answers.',
-  } = Object(answer) as Record<string, string | undefined>;
+  const response = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init).catch(() => null);
+  const body = Object(await response?.json().catch(() => null)) as Record<string, string | undefined>;
+  const { peer_id: peerId, incarnation, time, detail = 'No node answers.' } = body;
   if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, 0);
-  return { peerId, incarnation };
+  return { peerId, incarnation, clock: parseClock(time, response?.headers.get('Date') ?? '') };
+}
+
+/** A node of release 2.0 reports its time only in the header `Date`, which has whole seconds. */
+function parseClock(time: unknown, dateHeader: string): ClockRange | null {
+  if (typeof time === 'number') return { earliestMs: time, latestMs: time + 1 };
+  const earliestMs = Date.parse(dateHeader);
+  return Number.isNaN(earliestMs) ? null : { earliestMs, latestMs: earliestMs + 1_000 };
 }

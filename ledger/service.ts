@@ -160,6 +160,11 @@ export class Service {
         const reading = await this.#chains.call(effect).catch(this.#failed);
         return this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
       }
+      case 'read-clock': {
+        const report = await this.#modules.nodes.readClock(effect.witness).catch(this.#failed);
+        if (report !== null) this.#step({ type: 'clock', witness: effect.witness, report });
+        return;
+      }
       case 'publish':
         while ((await this.#chains.publish(effect.entry, effect.copies).catch(this.#failed)) === null)
           await pause(TICK_MS);
@@ -275,10 +280,12 @@ export class Service {
       unreachable,
       troubles: [...site.troubles.values()],
     };
-    if (JSON.stringify(facts) === this.#logged) return;
-    this.#logged = JSON.stringify(facts);
+    // The reason for a wrong clock has a number of seconds, which may change all the time.
+    const summary = JSON.stringify({ ...facts, ...(status.status === 'wrong-clock' && { reason: '' }) });
+    if (summary === this.#logged) return;
+    this.#logged = summary;
     const needsOperator =
-      ['incomplete', 'no-key', 'forked'].includes(status.status) || site.troubles.size > 0;
+      ['incomplete', 'wrong-clock', 'no-key', 'forked'].includes(status.status) || site.troubles.size > 0;
     const isDegraded = status.status === 'paused' || facts.lostRegisters.length > 0;
     const level = needsOperator ? 'error' : isDegraded ? 'warn' : 'info';
     this.#modules.logger.log(level, 'status changed', { ...facts, lastError: this.#trouble });

@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { beginnings, Book, type Kept, type Snapshot } from './book.ts';
+import { CLOCK_TOLERANCE_MS, WitnessClocks, type ClockReport, type ClockVerdict } from './clocks.ts';
 import { Draft } from './draft.ts';
 import { propose, type Waiting } from './proposal.ts';
 import { Proposer, type Call, type Reading } from './proposer.ts';
@@ -33,6 +34,8 @@ export type Input =
   | { readonly type: 'gap'; readonly sequence: number }
   /** ends a `call`; null: it has failed */
   | { readonly type: 'answered'; readonly acceptor: string; readonly reading: Reading | null }
+  /** ends a `read-clock` that has succeeded */
+  | { readonly type: 'clock'; readonly witness: string; readonly report: ClockReport }
   /** ends a `publish` */
   | { readonly type: 'published'; readonly sequence: number }
   /** another final entry has the sequence of one of ours */
@@ -46,6 +49,8 @@ export type Effect =
   | { readonly type: 'publish'; readonly entry: Kept; readonly copies: number }
   /** Reads the entries after the head of this chain. */
   | { readonly type: 'read'; readonly site: string }
+  /** Requests the time of this witness. */
+  | { readonly type: 'read-clock'; readonly witness: string }
   /** Our chain has advanced. `entry`: null at a checkpoint that was read */
   | { readonly type: 'advanced'; readonly entry: Entry | null }
   | {
@@ -58,12 +63,16 @@ export type Effect =
  *     starting     it reads the chains, and asks its witnesses where its own ends
  *     paused       too few witnesses answer or have a vote, or its last entry does not reach enough nodes
  *     incomplete   its chain has an entry that it cannot read or apply
+ *     wrong-clock  its clock disagrees with those of its witnesses, or is far behind the time of its chain
  *     no-key       it lacks the private key that the chain names
  *     forked       the chain has gone on without it; it never decides again
  */
 export type Status =
   | { readonly status: 'serving' }
-  | { readonly status: 'starting' | 'paused' | 'incomplete' | 'no-key' | 'forked'; readonly reason: string };
+  | {
+      readonly status: 'starting' | 'paused' | 'incomplete' | 'wrong-clock' | 'no-key' | 'forked';
+      readonly reason: string;
+    };
 
 export const TICK_MS = 150;
 /** A chain is read at every tick while this process waits for it. Polls are most of what an idle ledger costs. */
@@ -83,6 +92,8 @@ const IDLE_MS = 700;
 const INSPECT_EVERY_MS = 3_000;
 /** An idle process tries to restore a lost register, and pauses in between so that it does not fence a busy rival. */
 const RESTORE = { everyMs: 4_000, forMs: 2_000 };
+/** The witnesses' clocks are read more often while they do not confirm ours. */
+const READ_CLOCKS_EVERY_MS = { agreed: 3_000, otherwise: 450 };
 /** An entry usually takes 20 to 100 ms. */
 const STUCK_MS = 2_000;
 
@@ -100,6 +111,12 @@ export class Site {
   /** by peer: the reads since it last answered, while a request was open */
   readonly #silentReads = new Map<string, number>();
   readonly #readAt = new Map<string, number>();
+  readonly #clocks = new WitnessClocks();
+  /** the witnesses that decide the next entry */
+  #witnesses: readonly string[] = [];
+  #clocksReadAt = -Infinity;
+  /** the wall clock minus the monotonic clock, at the last step */
+  #wallLeadMs = 0;
   #order: SignedOrder | null = null;
   #effects: Effect[] = [];
   /** the highest sequence that we have seen published under our key */
@@ -136,6 +153,25 @@ export class Site {
     return (this.#silentReads.get(site) ?? 0) < SILENT_READS_MAX;
   }
 
+  /** The time on which this process and its witnesses agree, in epoch ms; null: they do not. */
+  getAgreedTime(now: number): number | null {
+    const verdict = this.#evaluateClocks(now);
+    return verdict.type === 'agreed' ? verdict.timeMs : null;
+  }
+
+  /** The time of an entry that is drafted now, which is never before that of the last; null: none may be drafted. */
+  getEntryTime(now: number): number | null {
+    const agreedMs = this.getAgreedTime(now);
+    const chainMs = this.#getChainTime();
+    if (agreedMs === null || chainMs > agreedMs + CLOCK_TOLERANCE_MS) return null;
+    return Math.max(agreedMs, chainMs);
+  }
+
+  /** Whether it has this id, but no outcome for it yet. */
+  isWaiting(id: string): boolean {
+    return this.#waiting.has(id);
+  }
+
   statusAt(now: number): Status {
     const state = this.book?.state;
     if (state === undefined) return { status: 'starting', reason: `No order has added a site ${this.name}.` };
@@ -158,22 +194,50 @@ export class Site {
     if (!this.hasStarted) return { status: 'starting', reason: 'The site is reading its chain.' };
     if (!this.#modules.hasKey(state.key))
       return { status: 'no-key', reason: `No key file has ${state.key}.` };
+    if (this.getEntryTime(now) === null) return this.#describeClocks(now);
     return isStuck
       ? { status: 'paused', reason: 'The next entry has not become final.' }
       : { status: 'serving' };
   }
 
-  /** @param now a monotonic clock, for all waits. @param wallMs since the epoch, for the times of entries */
+  /** @param now a monotonic clock, for all waits. @param wallMs since the epoch; the witnesses must confirm it */
   step(input: Input, now: number, wallMs: number): readonly Effect[] {
+    this.#wallLeadMs = wallMs - now;
     this.#take(input, now);
     const { book } = this;
     if (book !== undefined && this.#forkedAt === null) {
-      this.#work(book, now, wallMs);
+      this.#work(book, now);
       if (input.type === 'answered' && this.#isBehind(book.state))
         this.#effects.push({ type: 'read', site: this.name });
       this.#effects.push(...this.proposer.calls(now));
     }
     return this.#effects.splice(0);
+  }
+
+  #evaluateClocks(now: number): ClockVerdict {
+    return this.#clocks.evaluate(this.#witnesses, now, now + this.#wallLeadMs);
+  }
+
+  #getChainTime(): number {
+    return this.book?.entries.at(-1)?.time ?? 0;
+  }
+
+  /** Explains why no entry may be drafted. */
+  #describeClocks(now: number): Status {
+    const verdict = this.#evaluateClocks(now);
+    if (verdict.type === 'unknown')
+      return { status: 'starting', reason: 'Too few witnesses have reported their clocks.' };
+
+    if (verdict.type === 'disputed') {
+      const direction = verdict.aheadMs > 0 ? 'ahead of' : 'behind';
+      const seconds = Math.round(Math.abs(verdict.aheadMs) / 1_000);
+      const reason = `This process's clock is about ${seconds} s ${direction} its witnesses. Correct the wrong clock.`;
+      return { status: 'wrong-clock', reason };
+    }
+
+    const seconds = Math.round((this.#getChainTime() - verdict.timeMs) / 1_000);
+    const remedy = 'If the clocks are right, wait that long or give the order `recover`.';
+    return { status: 'wrong-clock', reason: `The last entry is dated ${seconds} s in the future. ${remedy}` };
   }
 
   #describeLostVotes({ witnesses }: State): string {
@@ -202,6 +266,8 @@ export class Site {
         return;
       case 'answered':
         return this.proposer.answered(input.acceptor, input.reading, now);
+      case 'clock':
+        return this.#clocks.record(input.witness, input.report, now);
       case 'published':
         [this.#published, this.#isPublishing] = [input.sequence, false];
         return;
@@ -225,9 +291,17 @@ export class Site {
       this.#readAt.set(site, now);
       this.#effects.push({ type: 'read', site });
     }
+    this.#readClocks(now);
     if (proposer.hasBallot || now - this.#inspectedAt < INSPECT_EVERY_MS) return;
     this.#inspectedAt = now;
     proposer.forget();
+  }
+
+  #readClocks(now: number): void {
+    const everyMs = READ_CLOCKS_EVERY_MS[this.getAgreedTime(now) === null ? 'otherwise' : 'agreed'];
+    if (this.#witnesses.length === 0 || now - this.#clocksReadAt < everyMs) return;
+    this.#clocksReadAt = now;
+    for (const witness of this.#witnesses) this.#effects.push({ type: 'read-clock', witness });
   }
 
   #isAsked(peer: string): boolean {
@@ -315,31 +389,35 @@ export class Site {
     }
   }
 
-  #work(book: Book, now: number, wallMs: number): void {
+  #work(book: Book, now: number): void {
     const { proposer } = this;
     if (proposer.proposal !== null && proposer.isChosen) {
       assert.equal(this.#apply(book, proposer.proposal), null, 'a chosen entry keeps the rules');
       this.#publish(book);
     }
-    const ordered = this.#ordered(book, wallMs);
+    const ordered = this.#ordered(book);
     const isRecovering = ordered !== null && ordered.state.epoch > book.state.epoch;
     const deciding = isRecovering ? ordered.state : book.state;
     const { epoch, witnesses } = deciding;
     proposer.use(
       new Map(witnesses.map((one) => [`${epoch}/${one}`, getFirstIncarnation(book.genesis, deciding, one)])),
     );
+    this.#witnesses = witnesses;
     if (proposer.proposal !== null) return;
+
+    // Only a recovery may take a chain back from a time in the future, which release 2.0 could write.
+    const time = this.getEntryTime(now) ?? (isRecovering ? this.getAgreedTime(now) : null);
 
     const isBehind = !isRecovering && this.#isBehind(book.state);
     const { newest } = proposer;
     const unfinished = newest?.sequence === book.state.head.sequence + 1 ? newest : null;
     this.hasStarted ||= proposer.isPrepared && !isBehind && unfinished === null;
-    const draft = ordered ?? (this.hasStarted ? this.#draft(book, wallMs) : null);
+    const draft = time === null ? null : this.#draftNext(book, time);
     const body =
       draft !== null && draft.operations.length > 0 && this.#modules.hasKey(draft.state.key) ? draft : null;
     if (this.hasStarted && !isBehind && unfinished === null && body === null) {
       this.#dueSince = Infinity;
-      return this.#idle(now, wallMs);
+      return this.#idle(now);
     }
     [this.#dueSince, this.#workedAt] = [Math.min(this.#dueSince, now), now];
     const isUrgent = !this.hasStarted || this.#isLastWriter || this.#waiting.size > 0 || ordered !== null;
@@ -347,7 +425,7 @@ export class Site {
     const isInformed = this.#isLastWriter || this.#informedAt >= this.#dueSince;
     if (!isInformed && this.#dueSince === now) this.#effects.push({ type: 'read', site: this.name });
     if (isInformed && (isUrgent || (!isBehind && now - this.#dueSince > DEFER_MS)))
-      proposer.prepare(now, wallMs);
+      proposer.prepare(now, time ?? 0);
     if (!proposer.hasBallot || isBehind) return;
     // The next vote overwrites the head in the registers, and whoever chose it may have died before publishing it.
     this.#publish(book, witnesses.length);
@@ -357,18 +435,23 @@ export class Site {
   }
 
   /** A ballot restores lost registers, also without an entry. */
-  #idle(now: number, wallMs: number): void {
+  #idle(now: number): void {
     const { proposer } = this;
     const { needsRestoration } = proposer;
     if (needsRestoration && now - this.#restoringSince > RESTORE.everyMs) this.#restoringSince = now;
 
-    if (needsRestoration && now - this.#restoringSince < RESTORE.forMs) proposer.prepare(now, wallMs);
+    if (needsRestoration && now - this.#restoringSince < RESTORE.forMs)
+      proposer.prepare(now, this.getAgreedTime(now) ?? 0);
     else if (now - this.#workedAt > IDLE_MS) proposer.release();
   }
 
-  /** An order has an entry of its own. One that the rules refuse by now is dropped. */
-  #ordered(book: Book, now: number): Draft | null {
-    const draft = new Draft(book, now);
+  #draftNext(book: Book, time: number): Draft | null {
+    return this.#ordered(book, time) ?? (this.hasStarted ? this.#draft(book, time) : null);
+  }
+
+  /** An order has an entry of its own. One that the rules refuse by now is dropped. No rule depends on its time. */
+  #ordered(book: Book, time = 0): Draft | null {
+    const draft = new Draft(book, time);
     if (this.#order !== null && draft.add({ type: 'order', ...this.#order }) === null) return draft;
     return (this.#order = null);
   }

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { idOf, type Transfer } from '../../chaos/lattice/ledger/ops.ts';
-import type { LedgerProcess, Told } from '../../chaos/lattice/ledger/process.ts';
+import { LedgerProcess, type Told } from '../../chaos/lattice/ledger/process.ts';
 import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
 import { LatticeClient } from '../../client/index.ts';
 
@@ -132,6 +132,28 @@ it(
       expect((await check(forged)).exitCode).toBe(1);
     expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({ balance: 300 });
     expect(await north2.ask('/metrics')).toContain('aethel_ledger_transfers_total{outcome="settled"} 1');
+  },
+  LONG_MS,
+);
+
+it.each([45_000, -25_000])(
+  'responds with 503 at a process whose clock is off by %d ms, except for an id that has its outcome',
+  async (errorMs) => {
+    const rent = transferAt(north, 1, 40_000);
+    const paid = await pay(north, rent);
+    const shift = `data:text/javascript,const { now } = Date; Date.now = () => now() + ${errorMs};`;
+    const wrong = new LedgerProcess({ ...north2.options, args: ['--import', shift, ...north2.options.args] });
+    await north2.kill();
+    await wrong.start();
+    try {
+      await until(async () => /"wrong-clock"|"serving"/.test(await wrong.ask('/health')));
+      expect(await wrong.ask('/transfers', transferAt(north, 1, 40_000))).toMatch(/wrong-clock.*503/);
+      expect(await pay(wrong, rent)).toEqual(paid);
+      expect((await pay(wrong, { ...rent, to: 'nobody' })).outcome).toBe('id-reused');
+    } finally {
+      await wrong.kill();
+      await restart(north2);
+    }
   },
   LONG_MS,
 );

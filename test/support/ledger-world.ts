@@ -26,6 +26,8 @@ export class World {
   readonly chains = new Map<string, Entry[]>();
   /** witnesses that do not answer */
   readonly down = new Set<string>();
+  /** how far the clock of a process or a witness is ahead, in ms */
+  readonly clockErrors = new Map<Site | string, number>();
   /** No site reads another's chain. */
   isCut = false;
   /** the share of calls that fail, before or after their effect */
@@ -145,7 +147,7 @@ export class World {
 
   step(process: Site, input: Input): void {
     if (!this.processes.includes(process)) return;
-    for (const effect of process.step(input, this.now, Math.floor(EPOCH_MS + this.now)))
+    for (const effect of process.step(input, this.now, this.#readClock(process)))
       this.#perform(process, effect);
   }
 
@@ -162,6 +164,16 @@ export class World {
           if (isLost()) return answer(null);
           const reading = this.#call(site, effect);
           answer(isLost() ? null : reading);
+        });
+      }
+      case 'read-clock': {
+        const { witness } = effect;
+        const requestedAt = this.now;
+        return this.#soon(() => {
+          if (this.down.has(witness) || this.random() < this.loss) return;
+          const earliestMs = this.#readClock(witness);
+          const report = { earliestMs, latestMs: earliestMs + 1, requestedAt };
+          this.#soon(() => this.step(process, { type: 'clock', witness, report }));
         });
       }
       case 'publish':
@@ -198,6 +210,10 @@ export class World {
         for (const sequence of stored?.keys() ?? []) if (sequence < oldestOf(state)) stored?.delete(sequence);
       }
     }
+  }
+
+  #readClock(owner: Site | string): number {
+    return Math.floor(EPOCH_MS + this.now + (this.clockErrors.get(owner) ?? 0));
   }
 
   #call(site: string, { acceptor, write }: Call): Reading {

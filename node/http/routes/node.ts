@@ -32,6 +32,7 @@ export function nodeRoutes(context: RouteContext): Router {
         peer_id: status.peerId,
         listen_addrs: [...status.p2p.listenMultiaddrs],
         ...(incarnation !== null && { incarnation }),
+        time: Date.now(),
       });
     })
     .all(onlyMethods('GET, HEAD'));

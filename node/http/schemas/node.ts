@@ -183,6 +183,9 @@ export const IdentityResponse = z.object({
   peer_id: PeerId,
   listen_addrs: z.array(z.string()).describe('Addresses on which P2P listens.'),
   incarnation: Incarnation,
+  time: EpochMs.optional().describe(
+    'The node’s clock, in milliseconds since the Unix epoch. Absent in release 2.0.',
+  ),
 });
 export type IdentityResponse = z.infer<typeof IdentityResponse>;
 
