@@ -182,10 +182,13 @@ function answerOf(service: Service, book: Book, asked: Transfer | Pick<Transfer,
   const { type: _, outcome, ...transfer } = decisionAt(place.entry.sealed, place.index);
   if ('amount' in asked && !isSameTransfer(asked, transfer))
     return { outcome: 'id-reused', ...asked } as const;
+  const acceptedAt = new Date(place.entry.time).toISOString();
   return {
     ...(outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const)),
     ...transfer,
-    final_at: new Date(place.entry.time).toISOString(),
+    accepted_at: acceptedAt,
+    // This alias is deprecated, because the entry may have become final much later.
+    final_at: acceptedAt,
     receipt: service.receiptOf(place, book.state),
   };
 }

@@ -56,7 +56,7 @@ it.each<[string, readonly (readonly Operation[])[]]>([
   ['was decided before', [[paid('1', 1)], [paid('1', 1)]]],
   ['was decided before', [[paid('1', 1), paid('1', 1)]]],
   ['belongs to another site', [[paid('', 1, 'south.1800000030.1')]]],
-  ['settles after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
+  ['is accepted after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
   ['answers no request', [[exchange('credit', 'south', 50)]]],
   ['differs from its credit', [[exchange('request', 'south', 50), exchange('credit', 'south', 51)]]],
   ['is no signed entry', [[issue('north')]]],

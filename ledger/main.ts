@@ -261,7 +261,7 @@ function printReceipt(file: string, { dir }: Options): void {
     console.log(
       `valid: ${id} ${outcome === 'settled' ? `paid ${what}` : `was rejected (${outcome}): ${what}`}`,
     );
-    console.log(`final as of ${new Date(time).toISOString()}, in entry ${sequence} of ${site}`);
+    console.log(`accepted at ${new Date(time).toISOString()}, and final in entry ${sequence} of ${site}`);
   }
   console.log(`ledger ${keys.genesisHash}; compare this with the one that the operator has published`);
 }
@@ -297,10 +297,18 @@ function printOutcomes(sources: readonly string[], { dir, ids }: Options & { ids
     [],
     ({ site, operations, sequence, time }) => {
       finalUntil.set(site, time);
-      const finalAt = new Date(time).toISOString();
+      const acceptedAt = new Date(time).toISOString();
       for (const one of operations)
         if (one.type === 'transfer' && (ids === undefined || open.delete(one.id)))
-          console.log(JSON.stringify({ ...one, type: undefined, sequence, final_at: finalAt }));
+          console.log(
+            JSON.stringify({
+              ...one,
+              type: undefined,
+              sequence,
+              accepted_at: acceptedAt,
+              final_at: acceptedAt,
+            }),
+          );
     },
   );
   for (const id of violations.length === 0 ? open : []) {

@@ -82,8 +82,8 @@ export const TRANSLATIONS: Translations = {
     'um id de transferência tem um só resultado, em qualquer processo e momento',
   'the ledger has each settled transfer exactly once, and no other money':
     'o livro-razão tem cada transferência liquidada exatamente uma vez, e nenhum outro dinheiro',
-  'no payment settles after its deadline, and its receipt says when it did':
-    'nenhum pagamento é liquidado após seu prazo, e o comprovante diz quando foi',
+  'no payment is accepted after its deadline, and none expires before it':
+    'nenhum pagamento é aceito após seu prazo, e nenhum expira antes dele',
   'a site settles payments while one of its processes reaches a quorum, and none stays pending':
     'um site liquida pagamentos enquanto um de seus processos alcança um quórum, e nenhum fica pendente',
 

@@ -153,7 +153,7 @@ export const ENGLISH: PageWords = {
       'no-overdraft': 'No account is overdrawn',
       'one-outcome': 'Each payment has one outcome',
       'money-kept': 'No money appears or vanishes',
-      'in-time': 'None settles after its deadline',
+      'in-time': 'None is accepted after its deadline',
       'payments-go-on': 'No single failure stops a site',
     },
   },

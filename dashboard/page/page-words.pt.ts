@@ -159,7 +159,7 @@ export const PORTUGUESE: PageWords = {
       'no-overdraft': 'Nenhuma conta fica negativa',
       'one-outcome': 'Cada pagamento tem um resultado',
       'money-kept': 'Nenhum dinheiro surge ou some',
-      'in-time': 'Nada é liquidado após o prazo',
+      'in-time': 'Nada é aceito após o prazo',
       'payments-go-on': 'Uma falha só não para um site',
     },
   },

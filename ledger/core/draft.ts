@@ -64,7 +64,7 @@ export class Draft {
     if (homeOf(id) !== this.state.site) return `${id} belongs to another site`;
     if (this.#ids.has(id) || this.#base.isUsed(id)) return `${id} was decided before`;
     if (outcome === 'settled') {
-      if (this.isLate(id)) return `${id} settles after its deadline`;
+      if (this.isLate(id)) return `${id} is accepted after its deadline`;
       if (!this.canPay(from, amount)) return `${id} overdraws ${from}, whose share is ${this.shareOf(from)}`;
       this.#change(from, -amount);
       this.#change(to, amount);

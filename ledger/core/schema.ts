@@ -171,7 +171,7 @@ export function homeOf(id: string): string {
   return id.slice(0, id.indexOf('.'));
 }
 
-/** The last moment at which this id can settle; NaN if it is no id. */
+/** The last moment at which a site may accept this id for a vote; NaN if it is no id. */
 export function deadlineOf(id: string): number {
   return 1_000 * Number(id.split('.', 2)[1]);
 }

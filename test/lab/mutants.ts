@@ -518,7 +518,7 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'money-kept',
   },
   {
-    name: 'the ledger settles after the deadline',
+    name: 'the ledger accepts a payment after its deadline',
     promise: null,
     edits: [{ point: 'ledger-deadline', code: () => 'return false;' }],
     scenario: 'ledger',

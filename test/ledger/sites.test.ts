@@ -113,9 +113,13 @@ it(
     const refused = await pay(south, { ...transferAt(south, 301), from: 'ana', to: 'bia' });
     const check = (text: string) => ledger.run(['receipt', '-'], text);
     const time = new Date(paid.finalMs ?? 0).toISOString();
+    expect(JSON.parse(await north.ask(`/transfers/${rent.id}`))).toMatchObject({
+      accepted_at: time,
+      final_at: time,
+    });
     expect(await check(JSON.stringify(paid))).toEqual({
       exitCode: 0,
-      output: expect.stringMatching(`paid 700 .*\nfinal as of ${time}.*\nledger [0-9a-f]{64}`),
+      output: expect.stringMatching(`paid 700 .*\naccepted at ${time}.*\nledger [0-9a-f]{64}`),
     });
     expect(await check(JSON.stringify(refused))).toEqual({
       exitCode: 0,

@@ -89,6 +89,19 @@ it.each<[string, string, Partial<Payment>]>([
   expect(verdicts({ paid: [...PAID, payment(24_000, 'south', more)] })).toEqual([`${checker} fail`]);
 });
 
+describe('a payment that is confirmed after its deadline, with a receipt from before it', () => {
+  const late = payment(24_000, 'south', { id: idOf('south', EPOCH_MS + 25_000, 3), endedAt: 28_000 });
+
+  it('passes if it was in doubt', () => {
+    expect(verdicts({ paid: [...PAID, late, payment(27_000, 'south')] })).toEqual([]);
+  });
+
+  it('fails if the site has first decided a payment that was sent after that deadline', () => {
+    const backdated = { ...late, entry: 28_000 };
+    expect(verdicts({ paid: [...PAID, backdated, payment(27_000, 'south')] })).toEqual(['in-time fail']);
+  });
+});
+
 it('finds last balances that the record does not explain, and a record that nobody has sent', () => {
   const wrong = balances('north-1', [['ana', 1_000, 0]], true);
   expect(verdicts({ extra: [wrong] })).toEqual(['money-kept fail']);

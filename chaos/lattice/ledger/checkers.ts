@@ -6,16 +6,14 @@ import { judged, sometimes } from '../../plugin.ts';
 import type { Checker, Finding } from '../../plugin.ts';
 import { paymentsGoOn } from './go-on.ts';
 import { partsOf } from './ops.ts';
+import { inTime } from './in-time.ts';
 import { about, contentOf, Payments, summaryOf } from './payments.ts';
-
-/** Between the clocks of two processes on one machine. */
-const SKEW_MS = 50;
 
 export const LEDGER_CHECKERS: readonly Checker[] = [
   checker('no-overdraft', 'no balance of the ledger is ever below zero', noOverdraft),
   checker('one-outcome', 'a transfer id has one outcome, at every process and time', oneOutcome),
   checker('money-kept', 'the ledger has each settled transfer exactly once, and no other money', moneyKept),
-  checker('in-time', 'no payment settles after its deadline, and its receipt says when it did', inTime),
+  checker('in-time', 'no payment is accepted after its deadline, and none expires before it', inTime),
   paymentsGoOn,
 ];
 
@@ -134,23 +132,4 @@ function moneyKept({
     [recorded.length > 0, 'no outcome is on record'],
     [finalReports.length === layout?.processes.length, 'not every process was read in the end'],
   );
-}
-
-function inTime({ ids, decided }: Payments): Finding {
-  const violations = decided.flatMap((one) => {
-    const { id, outcome, sentMs, finalMs = NaN, invokedAt, endedAt } = one;
-    const [{ deadlineMs }, firstMs] = [partsOf(id), ids.get(id)?.first.sentMs ?? NaN];
-    if (outcome === 'settled' && Math.max(firstMs, finalMs) > deadlineMs)
-      return about(one, 'was settled after its deadline');
-    if (outcome === 'expired' && finalMs <= deadlineMs) return about(one, 'expired before its deadline');
-    const isPlausible = firstMs - SKEW_MS <= finalMs && finalMs <= sentMs + (endedAt - invokedAt) + SKEW_MS;
-    return isPlausible
-      ? []
-      : about(one, 'has a receipt whose time is not between its request and its answer');
-  });
-  const expired = decided.filter(({ outcome }) => outcome === 'expired').length;
-  const finding = judged(violations, `${decided.length} receipts, ${expired} of them of expired payments`, {
-    expired,
-  });
-  return sometimes(finding, [expired > 0, 'no payment came after its deadline']);
 }

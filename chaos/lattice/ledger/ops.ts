@@ -30,6 +30,7 @@ const Answer = z.strictObject({
   ]),
   entry: z.number().optional(),
   hash: name.optional(),
+  /** `accepted_at` of the response. Recorded histories have it under this name. */
   finalMs: z.number().optional(),
 });
 export type Answer = z.infer<typeof Answer>;

@@ -32,7 +32,12 @@ const Report = z.object({
 });
 export type Report = z.infer<typeof Report>;
 
-const final = { final_at: z.string(), receipt: z.looseObject({ payload: z.string() }) };
+/** Release 2.0 has only `final_at`. */
+const final = {
+  accepted_at: z.string().optional(),
+  final_at: z.string(),
+  receipt: z.looseObject({ payload: z.string() }),
+};
 const Answers = z.object({
   transfers: z.array(
     z.union([
@@ -112,12 +117,12 @@ export class LedgerProcess {
     ).data;
     return (answer?.transfers ?? body.map(() => ({ outcome: 'pending' }) as const)).map((one) => {
       if (!('receipt' in one)) return one;
-      const { receipt, final_at: finalAt } = one;
+      const { receipt, accepted_at: acceptedAt = one.final_at } = one;
       return {
         outcome: 'reason' in one ? one.reason : one.outcome,
         entry: Number(Reflect.get(Object(jsonOrText(receipt.payload)), 'sequence')),
         hash: hash('sha256', receipt.payload).slice(0, 8),
-        finalMs: Date.parse(finalAt),
+        finalMs: Date.parse(acceptedAt),
         receipt,
       };
     });
