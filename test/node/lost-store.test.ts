@@ -84,6 +84,31 @@ it('an operator may accept the loss: it is recorded, and the permission counts o
   expect(await node.ended(BUDGET_MS)).toBe(3);
 }, 60_000);
 
+it('has a new incarnation after each loss, and keeps it over a restart', async () => {
+  const { node, env, stateDir, url } = await filled();
+  const runAndReadIncarnation = async (): Promise<unknown> => {
+    node.start(env);
+    await until(async () => ((await talk(`${url}/ready`)).status === 200 ? true : null), nodes);
+    await talk(keyUrl(url, 'anew'), 'PUT', { value: 1 });
+    const { incarnation } = (await talk(keyUrl(url, 'anew'))).body;
+    expect((await talk(`${url}/api/lattice/p2p/identity`)).body['incarnation']).toBe(incarnation);
+    node.kill('SIGKILL');
+    await node.ended(BUDGET_MS);
+    return incarnation;
+  };
+  const loseStore = (): void => {
+    truncateSync(join(stateDir, 'store', 'data.mdb'));
+    writeFileSync(join(stateDir, 'accept-loss'), '');
+  };
+
+  expect(await runAndReadIncarnation()).toBeUndefined();
+  loseStore();
+  const first = await runAndReadIncarnation();
+  expect([typeof first, await runAndReadIncarnation()]).toEqual(['string', first]);
+  loseStore();
+  expect(await runAndReadIncarnation()).not.toBe(first);
+}, 60_000);
+
 it('a store without a mark is marked, and its loss is noticed from then on', async () => {
   const { node, env, stateDir, url } = await filled();
   rmSync(join(stateDir, 'store.made'));

@@ -46,6 +46,7 @@ it('a lone node with a bad page gets back at least 9,900 of 10,000 values', asyn
 
   await serve(a);
   expect((await valuesAt(a)).length).toBeGreaterThanOrEqual(9_900);
+  expect((await talk(`${a.url}/api/lattice/p2p/identity`)).body['incarnation']).toEqual(expect.any(String));
   expect(await idOf(a)).toBe(id);
   expect((await talk(keyUrl(a.url, 'later'), 'PUT', { value: 1 })).status).toBe(201);
   expect((await aethel(a, 'restore', 'salvaged', '--replace')).stderr).toContain('in use by another process');
