@@ -8,7 +8,7 @@
  * The file `joining` exists from a node's first start until it has caught up once, and those records are durable.
  *
  * The file `store.incarnation` has a random name, which is replaced whenever the store loses records or is restored. It
- * stays after the loss has ended, because members cannot return a record that only this node had (ADR 90).
+ * stays after the loss has ended, because members cannot return a record that only this node had (ADR 94).
  */
 import { randomBytes } from 'node:crypto';
 import {
