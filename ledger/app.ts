@@ -222,6 +222,8 @@ async function obey(service: Service, signed: SignedOrder, waitMs: number): Prom
     const added = witnesses.filter((one) => site.book?.state.witnesses.includes(one) !== true);
     if ((await service.countUnknown(added)) > 0) refuse('a new witness answers at none of its --nodes');
   }
+  const recoveryProblem = order.type === 'recover' ? service.findRecoveryProblem() : null;
+  if (recoveryProblem !== null) refuse(recoveryProblem);
   if (order.type === 'issue' && !hasAccount(service, order.account))
     refuse(`there is no account ${order.account}`);
   const problem = new Draft(site.book ?? bookOf(service), Date.now()).add({ type: 'order', ...signed });

@@ -84,6 +84,49 @@ it.each<[string, readonly Entry[]]>([
   ]);
 });
 
+describe('a chain that was recovered after its first entry', () => {
+  const lost = chain('north', [[paid('1', 1)], [paid('2', 2)], [paid('3', 4)]]);
+  const [first] = lost as [Entry];
+  const key = publicKeyOf(PRIVATE.stranger);
+  const append = ({ sequence, hash }: Entry, operation: Operation, time = TIME): Entry =>
+    keys.seal(
+      { site: 'north', sequence: sequence + 1, previous: hash, time, key, operations: [operation] },
+      PRIVATE.stranger,
+    );
+  const createOrder = (after: string): Operation => {
+    const order = { type: 'recover', site: 'north', number: 1, public_key: key, witnesses: ['d', 'e', 'f'] };
+    return { type: 'order', ...keys.signOrder({ ...order, after }, PRIVATE.operator) };
+  };
+  const recovery = append(first, createOrder(first.hash));
+  const whole = [first, recovery, append(recovery, paid('4', 8))];
+
+  it.each([
+    ['before', [...lost, ...whole]],
+    ['within', [first, recovery, ...lost, ...whole]],
+  ])('is sound if the abandoned branch comes %s the one that counts', (_, entries) => {
+    expect(audited(entries, { whole })).toMatchObject({
+      violations: [],
+      settled: 2,
+      abandoned: 2,
+      accounts: [{ balance: 191 }, { balance: 209 }],
+    });
+  });
+
+  it('is contradicted by a receipt from the abandoned branch', () => {
+    const receipts = lost.flatMap((entry) => keys.openReceipt(receiptOf(entry, 'north')) ?? []);
+    expect(audited([...lost, ...whole], { whole, receipts }).violations).toEqual([
+      expect.stringContaining('two different entries 2'),
+    ]);
+  });
+
+  it('does not excuse two branches under the new key', () => {
+    const rival = append(first, createOrder(first.hash), TIME + 1);
+    expect(audited([first, rival, ...whole], { whole }).violations).toEqual([
+      expect.stringContaining('two different entries 2'),
+    ]);
+  });
+});
+
 it('needs a signed head of every site, and compares receipts', () => {
   expect(audit(keys, { heads: [], linesOf: () => [], receipts: [] }).violations).toHaveLength(2);
   const other = chain('north', [[paid('2', 1)]]).flatMap(

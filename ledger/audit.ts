@@ -1,4 +1,5 @@
 /** Replays all chains offline with the sites' own rules, and checks what no single chain shows. */
+import { BranchFilter } from './branches.ts';
 import { accountsOf, type Account } from './core/balances.ts';
 import { beginnings, Book } from './core/book.ts';
 import type { Entry, Exchange } from './core/schema.ts';
@@ -7,7 +8,7 @@ import { jsonIn, type Head, type Keys, type Proven } from './keys.ts';
 export interface Sources {
   /** the signed end of each chain */
   readonly heads: readonly Head[];
-  /** the stored entries of a site as JSON text, oldest first. Some may come twice */
+  /** the stored entries of a site as JSON text, oldest first. Some may come twice. It is called twice */
   readonly linesOf: (site: string) => Iterable<string>;
   /** the chains must have each of them */
   readonly receipts: readonly Proven[];
@@ -17,6 +18,8 @@ export interface Audit {
   readonly entries: number;
   readonly settled: number;
   readonly rejected: number;
+  /** The number of entries that a recovery has abandoned. They are not among `entries`. */
+  readonly abandoned: number;
   readonly accounts: readonly Account[];
   /** it is sound if both are empty */
   readonly violations: readonly string[];
@@ -31,7 +34,7 @@ const LAG_MS = 5_000;
 export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => void = () => {}): Audit {
   const { genesis, genesisHash } = keys;
   const violations: string[] = [];
-  const counts = { entries: 0, settled: 0, rejected: 0 };
+  const counts = { entries: 0, settled: 0, rejected: 0, abandoned: 0 };
   const books: Book[] = [];
   /** by requester, donor and number: a grant or a credit whose other half has not come yet */
   const unmatched = new Map<string, Exchange & { readonly time: number }>();
@@ -54,7 +57,9 @@ export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => voi
   for (let next; (next = beginnings(genesis, genesisHash, books[0]?.state)[books.length]);) {
     const book = new Book(genesis, next, true);
     books.push(book);
-    const problem = replay(keys, book, sources, note);
+    const branches = new BranchFilter(keys, next.state.site, sources.linesOf(next.state.site));
+    const problem = replay(keys, book, { ...sources, branches }, note);
+    counts.abandoned += branches.abandonedCount;
     if (problem !== null) violations.push(`${book.state.site}: ${problem}`);
   }
   const outdated = new Set<string>();
@@ -68,7 +73,7 @@ export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => voi
 }
 
 /** Stops at the signed head, so the balances are those of that moment. @returns the first problem */
-function replay(keys: Keys, book: Book, sources: Sources, visit: (entry: Entry) => void): string | null {
+function replay(keys: Keys, book: Book, sources: Sources & { readonly branches: BranchFilter }, visit: (entry: Entry) => void): string | null {
   const { site } = book.state;
   const heads = sources.heads.filter((one) => one.site === site);
   if (heads.length === 0) return 'there is no export with a signed head, so entries may be missing';
@@ -80,6 +85,7 @@ function replay(keys: Keys, book: Book, sources: Sources, visit: (entry: Entry) 
     if (line.trim() === '') continue;
     const entry = keys.openEntry(jsonIn(line), site);
     if (entry === null) return `a line after entry ${next - 1} is no signed entry`;
+    if (sources.branches.isAbandoned(entry)) continue;
     const { sequence, hash } = entry;
     if (sequence > next) return `entry ${next} is missing; is it in an archive that you have not named?`;
     const known = [...signed, ...(sequence < next ? book.entries : [])];

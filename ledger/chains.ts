@@ -80,6 +80,17 @@ export class Chains {
     return this.#nodes.put(this.#entryKey(this.#site, sequence), sealed, copies);
   }
 
+  /** Stores final entries that only an archive has. */
+  async publishArchived(entries: readonly Kept[], copies: number): Promise<void> {
+    for (const { sequence, sealed } of entries)
+      await this.#nodes.put(this.#entryKey(this.#site, sequence), sealed, copies);
+  }
+
+  /** Whether this node has anything of the chain beyond this state. */
+  async hasMore(client: LatticeClient, { site, head }: State): Promise<boolean> {
+    return (await this.read(client, site, head.sequence + 1)).length > 0;
+  }
+
   /** One page of a chain at one node. @param isKnown whether an entry need not be checked any more */
   async read(client: LatticeClient, site: string, from: number, isKnown = (_sequence: number) => false) {
     const entries: Entry[] = [];

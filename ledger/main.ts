@@ -278,6 +278,8 @@ function printAudit(sources: readonly string[], { dir, receipts }: Options & { r
   for (const { name, balance } of verdict === 'sound' ? accounts : []) console.log(`${name} ${balance}`);
   for (const site of outdated)
     console.log(`${site}'s export lacks a grant that was credited: export it again`);
+  if (result.abandoned > 0)
+    console.log(`a recovery has abandoned ${result.abandoned} archived entries; their payments do not count`);
   if (verdict === 'UNDECIDED') process.exitCode = EXIT.usage;
   for (const { site, sequence, time } of result.heads)
     console.log(`${site} had ${sequence} entries at ${new Date(time).toISOString()}`);

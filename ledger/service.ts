@@ -4,7 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
 import type { Logger } from 'winston';
 import { LatticeError, type LatticeClient } from '../client/index.ts';
-import { archive } from './archive.ts';
+import { ArchiveImport } from './archive-import.ts';
+import { createArchiveFile, writeArchiveFile } from './archive.ts';
 import { Chains, PAGE } from './chains.ts';
 import type { Kept, Place } from './core/book.ts';
 import type { Entry } from './core/schema.ts';
@@ -33,6 +34,7 @@ type Checkpoint = Extract<Effect, { type: 'checkpoint' }>;
 /** Then another node is asked too. */
 const SLOW_READ_MS = 400;
 const UPKEEP_EVERY_MS = 3_000;
+const IMPORT_EVERY_MS = 1_000;
 
 /** The process needs no state of its own to start, so it may be killed at any moment. */
 export class Service {
@@ -43,6 +45,7 @@ export class Service {
   readonly #modules: ServiceModules;
   readonly #options: ServiceOptions;
   readonly #chains: Chains;
+  readonly #archiveImport: ArchiveImport;
   /** by site: the nodes that are being asked for its chain, and since when */
   readonly #reads = new Map<string, { readonly asked: Map<LatticeClient, number>; turn: number }>();
   /** sites whose checkpoint is being read */
@@ -56,6 +59,8 @@ export class Service {
   /** the latest whose segments are archived */
   #checkpoint: { readonly state: State; readonly signed: Statement; isNew: boolean } | null = null;
   #scrubFrom = 0;
+  /** The entry of our chain that the lattice has lacked since the chain last advanced. */
+  #gap: number | null = null;
   /** the last error of the lattice */
   #trouble: string | null = null;
   #logged = '';
@@ -64,6 +69,7 @@ export class Service {
     const { keys, nodes, directory } = modules;
     [this.#modules, this.#options, this.keys] = [modules, options, keys];
     this.#chains = new Chains(keys, nodes, options.site);
+    this.#archiveImport = new ArchiveImport({ ...modules, chains: this.#chains }, options.archive);
     this.site = new Site(
       {
         genesis: keys.genesis,
@@ -88,6 +94,7 @@ export class Service {
     await Promise.all([
       every(TICK_MS, () => this.#tick()),
       every(UPKEEP_EVERY_MS, () => this.#upkeep().catch(this.#failed)),
+      every(IMPORT_EVERY_MS, () => this.#importArchive().catch(this.#failed)),
     ]);
   }
 
@@ -118,6 +125,12 @@ export class Service {
 
   hasKey(publicKey: string): boolean {
     return this.#modules.directory.privateKeyOf(publicKey) !== undefined;
+  }
+
+  /** @returns why a recovery after the current head could lose archived entries, or null if it cannot */
+  findRecoveryProblem(): string | null {
+    const { book } = this.site;
+    return book === undefined ? null : this.#archiveImport.findRecoveryProblem(book.state);
   }
 
   /** How many of these witnesses it cannot find. */
@@ -172,6 +185,7 @@ export class Service {
       case 'read':
         return this.#read(effect.site);
       case 'advanced':
+        this.#gap = null;
         return void this.events.emit('advanced', effect.entry);
       case 'checkpoint':
         return void (await (this.#archiving = this.#archiving.then(() => this.#archive(effect))));
@@ -217,12 +231,22 @@ export class Service {
     this.#restoring.add(site);
     const book = await this.#chains.restore(client, known).finally(() => this.#restoring.delete(site));
     if (typeof book !== 'number') this.#step({ type: 'checkpoint', book });
-    else if (site === this.site.name) this.#step({ type: 'gap', sequence: book });
+    else if (site === this.site.name) {
+      this.#gap = book;
+      this.#step({ type: 'gap', sequence: book });
+    }
+  }
+
+  /** Only a process that waits for a recovery imports: it has never started, and its witnesses do not respond. */
+  async #importArchive(): Promise<void> {
+    const { book, hasStarted, proposer } = this.site;
+    if (book === undefined || hasStarted || proposer.reachable >= quorumOf(book.state.witnesses.length)) return;
+    await this.#archiveImport.publishMissingEntries(book.state, this.#gap);
   }
 
   async #archive({ snapshot, segments }: Checkpoint): Promise<void> {
     const { state } = snapshot;
-    for (const entries of segments) await archive(this.#options.archive, state.site, entries);
+    for (const entries of segments) await writeArchiveFile(this.#options.archive, await createArchiveFile(state.site, entries));
     if (this.hasKey(state.key))
       this.#checkpoint = {
         state,
