@@ -62,8 +62,9 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
   const anonymous = new Set<Socket>();
 
   app.get('/health', (_request, response) => {
-    const { status } = service;
-    response.status(status.status === 'serving' ? 200 : 503).json({ site: site.name, ...status });
+    const { status, archiveAlarm } = service;
+    const health = { site: site.name, ...status, ...(archiveAlarm !== null && { alarm: archiveAlarm }) };
+    response.status(status.status === 'serving' ? 200 : 503).json(health);
   });
 
   app.use((request, response, next) => {

@@ -12,6 +12,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { gunzip, gunzipSync, gzip } from 'node:zlib';
 import type { Kept } from './core/book.ts';
+import type { Entry } from './core/schema.ts';
+import { jsonIn, type Keys } from './keys.ts';
+
+/** The text of the largest segment has about 25 MB. */
+const TEXT_BYTES_MAX = 64 * 2 ** 20;
 
 export interface ArchiveFile {
   readonly name: string;
@@ -27,6 +32,18 @@ export function getArchiveFileName(site: string, segment: readonly Kept[]): stri
 export async function createArchiveFile(site: string, segment: readonly Kept[]): Promise<ArchiveFile> {
   const content = await promisify(gzip)(segment.map(lineOf).join(''));
   return { name: getArchiveFileName(site, segment), content };
+}
+
+/** Whether the file holds exactly the signed entries that its name promises. */
+export async function isGenuineArchiveFile(keys: Keys, site: string, file: ArchiveFile): Promise<boolean> {
+  const text = await promisify(gunzip)(file.content, { maxOutputLength: TEXT_BYTES_MAX }).catch(() => '');
+  const entries: Entry[] = [];
+  for (const line of text.toString().trimEnd().split('\n')) {
+    const entry = keys.openEntry(jsonIn(line), site);
+    if (entry === null || entry.previous !== (entries.at(-1)?.hash ?? entry.previous)) return false;
+    entries.push(entry);
+  }
+  return getArchiveFileName(site, entries) === file.name;
 }
 
 /**

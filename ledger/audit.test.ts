@@ -1,3 +1,4 @@
+import { createArchiveFile, isGenuineArchiveFile } from './archive.ts';
 import { audit } from './audit.ts';
 import type { Entry, Operation } from './core/schema.ts';
 import { newKey } from './directory.ts';
@@ -125,6 +126,21 @@ describe('a chain that was recovered after its first entry', () => {
       expect.stringContaining('two different entries 2'),
     ]);
   });
+});
+
+it('takes an archive file only if it holds the entries that its name promises', async () => {
+  const file = await createArchiveFile('north', NORTH);
+  const other = await createArchiveFile('north', chain('north', [[paid('9', 1)]], 'stranger'));
+  const withHole = await createArchiveFile('north', NORTH.toSpliced(1, 1));
+  const files = [
+    file,
+    withHole,
+    { ...file, content: other.content },
+    { ...file, content: file.content.subarray(0, -1) },
+    { ...file, name: `../${file.name}` },
+  ];
+  const verdicts = await Promise.all(files.map((one) => isGenuineArchiveFile(keys, 'north', one)));
+  expect(verdicts).toEqual([true, false, false, false, false]);
 });
 
 it('needs a signed head of every site, and compares receipts', () => {

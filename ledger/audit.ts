@@ -73,7 +73,12 @@ export function audit(keys: Keys, sources: Sources, visit: (entry: Entry) => voi
 }
 
 /** Stops at the signed head, so the balances are those of that moment. @returns the first problem */
-function replay(keys: Keys, book: Book, sources: Sources & { readonly branches: BranchFilter }, visit: (entry: Entry) => void): string | null {
+function replay(
+  keys: Keys,
+  book: Book,
+  sources: Sources & { readonly branches: BranchFilter },
+  visit: (entry: Entry) => void,
+): string | null {
   const { site } = book.state;
   const heads = sources.heads.filter((one) => one.site === site);
   if (heads.length === 0) return 'there is no export with a signed head, so entries may be missing';

@@ -4,12 +4,14 @@
  *     register/<epoch>/<peer id>               an acceptor; it is written only at that witness
  *     entry/<sequence>                         a final entry
  *     checkpoint/<epoch>/<sequence>/<part>     the signed state after that entry
+ *     backlog/…                                archive files that wait for their disk; see backlog.ts
  *
  * All methods throw LatticeError if the nodes fail.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { LatticeError, type Json, type LatticeClient, type Sibling } from '../client/index.ts';
+import { Backlog } from './backlog.ts';
 import { Book, type Kept } from './core/book.ts';
 import { BLANK_REGISTER, type Call, type Reading, type Register } from './core/proposer.ts';
 import { isRecovery, type Entry } from './core/schema.ts';
@@ -36,6 +38,7 @@ type Stored = z.infer<typeof Stored>;
 type Found = { readonly value: Json; readonly siblings: readonly Sibling[] };
 
 export class Chains {
+  readonly backlog: Backlog;
   readonly #keys: Keys;
   readonly #nodes: Nodes;
   /** the one that we write */
@@ -43,6 +46,7 @@ export class Chains {
 
   constructor(keys: Keys, nodes: Nodes, site: string) {
     [this.#keys, this.#nodes, this.#site] = [keys, nodes, site];
+    this.backlog = new Backlog(keys, nodes, { site, prefix: this.#keyOf(site, 'backlog/') });
   }
 
   /** Only the read tells which node has stored a write: a URL may lead elsewhere by now. */

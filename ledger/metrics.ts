@@ -26,6 +26,9 @@ export function metricsOf(service: Service): () => Promise<string> {
   );
   const waiting = new Gauge(about('transfers_waiting', 'Transfers without an outcome.'));
   const sequence = new Gauge(about('sequence', 'The last entry that it has of each chain.', 'site'));
+  const archiveFailing = new Gauge(
+    about('archive_failing', '1 from a failed write until the archive has caught up.'),
+  );
   events.on('repaired', () => repairs.inc());
   events.on('advanced', (entry) => {
     const outcomes = entry?.operations.flatMap((one) => (one.type === 'transfer' ? one.outcome : [])) ?? [];
@@ -37,6 +40,7 @@ export function metricsOf(service: Service): () => Promise<string> {
     serving.set(Number(service.status.status === 'serving'));
     witnesses.set(site.proposer.reachable);
     lost.set(site.proposer.lost.length);
+    archiveFailing.set(Number(service.archiveAlarm !== null));
     waiting.set(site.waiting);
     for (const [name, { state }] of site.books) sequence.set({ site: name }, state.head.sequence);
     return registry.metrics();

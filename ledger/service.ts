@@ -5,7 +5,8 @@ import { LRUCache } from 'lru-cache';
 import type { Logger } from 'winston';
 import { LatticeError, type LatticeClient } from '../client/index.ts';
 import { ArchiveImport } from './archive-import.ts';
-import { createArchiveFile, writeArchiveFile } from './archive.ts';
+import { writeArchiveFile } from './archive.ts';
+import { Archiver } from './archiver.ts';
 import { Chains, PAGE } from './chains.ts';
 import type { Kept, Place } from './core/book.ts';
 import type { Entry } from './core/schema.ts';
@@ -43,9 +44,9 @@ export class Service {
   /** `advanced`: with the new entry of our chain, or null. `repaired`: a key of the lattice was written again */
   readonly events = new EventEmitter<{ advanced: [Entry | null]; repaired: [] }>().setMaxListeners(0);
   readonly #modules: ServiceModules;
-  readonly #options: ServiceOptions;
   readonly #chains: Chains;
   readonly #archiveImport: ArchiveImport;
+  readonly #archiver: Archiver;
   /** by site: the nodes that are being asked for its chain, and since when */
   readonly #reads = new Map<string, { readonly asked: Map<LatticeClient, number>; turn: number }>();
   /** sites whose checkpoint is being read */
@@ -56,7 +57,7 @@ export class Service {
   });
   /** segments that are not archived yet come first */
   #archiving: Promise<unknown> = Promise.resolve();
-  /** the latest whose segments are archived */
+  /** the latest whose segments are in the archive or its backlog */
   #checkpoint: { readonly state: State; readonly signed: Statement; isNew: boolean } | null = null;
   #scrubFrom = 0;
   /** The entry of our chain that the lattice has lacked since the chain last advanced. */
@@ -67,9 +68,17 @@ export class Service {
 
   constructor(modules: ServiceModules, options: ServiceOptions) {
     const { keys, nodes, directory } = modules;
-    [this.#modules, this.#options, this.keys] = [modules, options, keys];
+    [this.#modules, this.keys] = [modules, keys];
     this.#chains = new Chains(keys, nodes, options.site);
     this.#archiveImport = new ArchiveImport({ ...modules, chains: this.#chains }, options.archive);
+    this.#archiver = new Archiver(
+      {
+        writeFile: (file) => writeArchiveFile(options.archive, file),
+        backlog: this.#chains.backlog,
+        logger: modules.logger,
+      },
+      { site: options.site },
+    );
     this.site = new Site(
       {
         genesis: keys.genesis,
@@ -86,7 +95,12 @@ export class Service {
     return this.site.statusAt(performance.now());
   }
 
-  /** Never ends. An error that is not the lattice's, such as a full disk of the archive, ends the process. */
+  /** What is wrong with the archive, or null if it works. Payments go on either way. */
+  get archiveAlarm(): string | null {
+    return this.#archiver.alarm;
+  }
+
+  /** Never ends. An error that is neither the lattice's nor the archive's ends the process. */
   async run(): Promise<void> {
     const every = async (ms: number, turn: () => unknown): Promise<never> => {
       for (;;) await Promise.all([turn(), pause(ms)]);
@@ -94,6 +108,7 @@ export class Service {
     await Promise.all([
       every(TICK_MS, () => this.#tick()),
       every(UPKEEP_EVERY_MS, () => this.#upkeep().catch(this.#failed)),
+      every(UPKEEP_EVERY_MS, () => this.#archiver.catchUp().catch(this.#failed)),
       every(IMPORT_EVERY_MS, () => this.#importArchive().catch(this.#failed)),
     ]);
   }
@@ -240,13 +255,16 @@ export class Service {
   /** Only a process that waits for a recovery imports: it has never started, and its witnesses do not respond. */
   async #importArchive(): Promise<void> {
     const { book, hasStarted, proposer } = this.site;
-    if (book === undefined || hasStarted || proposer.reachable >= quorumOf(book.state.witnesses.length)) return;
+    if (book === undefined || hasStarted || proposer.reachable >= quorumOf(book.state.witnesses.length))
+      return;
     await this.#archiveImport.publishMissingEntries(book.state, this.#gap);
   }
 
   async #archive({ snapshot, segments }: Checkpoint): Promise<void> {
     const { state } = snapshot;
-    for (const entries of segments) await writeArchiveFile(this.#options.archive, await createArchiveFile(state.site, entries));
+    const copies = quorumOf(state.witnesses.length);
+    while ((await this.#archiver.store(segments, copies).catch(this.#failed)) === null)
+      await pause(UPKEEP_EVERY_MS);
     if (this.hasKey(state.key))
       this.#checkpoint = {
         state,

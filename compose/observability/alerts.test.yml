@@ -213,3 +213,18 @@ tests:
             exp_annotations:
               summary: 'A TLS certificate of a expires within three days, or has expired'
               description: 'Clients cannot connect after that.'
+
+  - name: AethelLedgerArchiveFailing
+    interval: 1m
+    input_series:
+      - series: 'aethel_ledger_archive_failing{instance="a",job="ledger"}'
+        values: '0 0 1x10'
+    alert_rule_test:
+      - { eval_time: 2m, alertname: AethelLedgerArchiveFailing }
+      - eval_time: 3m
+        alertname: AethelLedgerArchiveFailing
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, job: ledger }
+            exp_annotations:
+              summary: 'The ledger process a cannot write its archive'
+              description: 'Payments go on, but older entries pile up on the nodes until the disk works again.'

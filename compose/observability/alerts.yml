@@ -109,3 +109,11 @@ groups:
         annotations:
           summary: A TLS certificate of {{ $labels.instance }} expires within three days, or has expired
           description: Clients cannot connect after that.
+
+      - alert: AethelLedgerArchiveFailing
+        expr: aethel_ledger_archive_failing == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'The ledger process {{ $labels.instance }} cannot write its archive'
+          description: Payments go on, but older entries pile up on the nodes until the disk works again.

@@ -25,10 +25,14 @@ it('each alert has a test', () => {
   expect(alerts.filter((name) => !tests.includes(`alertname: ${name}\n`))).toEqual([]);
 });
 
-it('the alerts and the dashboard read metrics that nodes have', async () => {
+it('the alerts and the dashboard read metrics that nodes or the ledger have', async () => {
   const lattice = new FakeLattice();
   const text = await new NodeMetrics({ status: () => lattice.status() }).text();
-  const has = (name: string): boolean => text.includes(`# TYPE ${name.replace(/_bucket$/, '')} `);
+  const ledgerSource = readFileSync(`${ROOT}/ledger/metrics.ts`, 'utf8');
+  const has = (name: string): boolean =>
+    name.startsWith('aethel_ledger_')
+      ? ledgerSource.includes(`about('${name.replace('aethel_ledger_', '')}'`)
+      : text.includes(`# TYPE ${name.replace(/_bucket$/, '')} `);
   const names = new Set(
     (read('alerts.yml') + read('dashboard.json')).match(/\b(aethel|process)_[a-z0-9_]+/g),
   );
