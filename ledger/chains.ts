@@ -2,12 +2,16 @@
  * The ledger's keys in the lattice. A site writes only under `ledger/<site>/<ledger>/`:
  *
  *     register/<epoch>/<peer id>               an acceptor; it is written only at that witness
- *     entry/<sequence>                         a final entry
- *     checkpoint/<epoch>/<sequence>/<part>     the signed state after that entry
+ *     ring/<position>/<slot>                   a final entry; see ring.ts
+ *     checkpoint/slot/<slot>                   a part of the signed state after some entry; see slots.ts
+ *     entry/checkpoint                         the name of the newest checkpoint, for readers that have fallen behind
+ *     entry/<sequence>                         a final entry from an archive, from the operator, or from release 2.0
+ *     checkpoint/<epoch>/<sequence>/<part>     a checkpoint from release 2.0
  *     backlog/…                                archive files that wait for their disk; see backlog.ts
  *
  * All methods throw LatticeError if the nodes fail.
  */
+import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { LatticeError, type Json, type LatticeClient, type Sibling } from '../client/index.ts';
@@ -18,6 +22,8 @@ import { isRecovery, type Entry } from './core/schema.ts';
 import { oldestOf, quorumOf, type State } from './core/state.ts';
 import { jsonIn, type Keys, type Statement } from './keys.ts';
 import type { Nodes } from './nodes.ts';
+import { Ring, type ValuesBySequence } from './ring.ts';
+import { freeSlots, readSlots, storeInPool } from './slots.ts';
 
 /** Entries of one read. It bounds the memory and the time of one step. */
 export const PAGE = 50;
@@ -34,6 +40,15 @@ const Stored = z.object({
   incarnation: z.string().default(''),
 });
 type Stored = z.infer<typeof Stored>;
+/** `name` is `<epoch>/<sequence>/`, so names sort by age. `digest` tells which parts belong together. */
+const CheckpointPart = z.object({ name: z.string(), digest: z.string(), at: z.int(), text: z.string() });
+
+/** What one node has of a chain, from some entry on. */
+export interface Page {
+  readonly entries: readonly Entry[];
+  /** The name of the newest checkpoint, or '' if the node knows none. */
+  readonly checkpoint: string;
+}
 
 type Found = { readonly value: Json; readonly siblings: readonly Sibling[] };
 
@@ -43,6 +58,8 @@ export class Chains {
   readonly #nodes: Nodes;
   /** the one that we write */
   readonly #site: string;
+  /** This process has freed the slots of all entries before this one. */
+  #freedUntil = 0;
 
   constructor(keys: Keys, nodes: Nodes, site: string) {
     [this.#keys, this.#nodes, this.#site] = [keys, nodes, site];
@@ -81,33 +98,44 @@ export class Chains {
   }
 
   publish({ sequence, sealed }: Kept, copies: number): Promise<void> {
-    return this.#nodes.put(this.#entryKey(this.#site, sequence), sealed, copies);
+    return this.#nodes.any((client) => this.#getRing(this.#site).store(client, sequence, sealed, copies));
   }
 
-  /** Stores final entries that only an archive has. */
+  /** Stores final entries that only an archive has. They may be far more than the ring is made for. */
   async publishArchived(entries: readonly Kept[], copies: number): Promise<void> {
     for (const { sequence, sealed } of entries)
       await this.#nodes.put(this.#entryKey(this.#site, sequence), sealed, copies);
   }
 
   /** Whether this node has anything of the chain beyond this state. */
-  async hasMore(client: LatticeClient, { site, head }: State): Promise<boolean> {
-    return (await this.read(client, site, head.sequence + 1)).length > 0;
+  async hasMore(client: LatticeClient, state: State): Promise<boolean> {
+    const page = await this.read(client, state.site, state.head.sequence + 1);
+    return page.entries.length > 0 || isBehindPage(state, page);
   }
 
   /** One page of a chain at one node. @param isKnown whether an entry need not be checked any more */
-  async read(client: LatticeClient, site: string, from: number, isKnown = (_sequence: number) => false) {
+  async read(
+    client: LatticeClient,
+    site: string,
+    from: number,
+    isKnown = (_sequence: number) => false,
+  ): Promise<Page> {
+    const [inRing, numbered] = await Promise.all([
+      this.#getRing(site).readUntilEnd(client, from, from + PAGE),
+      this.#readNumbered(client, site, from),
+    ]);
     const entries: Entry[] = [];
-    for (const [sequence, values] of await this.#page(client, site, from))
+    for (const [sequence, values] of mergeValues(inRing, numbered.values))
       if (!isKnown(sequence)) entries.push(...this.#entriesIn(values, site, sequence));
-    return entries;
+    return { entries, checkpoint: numbered.checkpoint };
   }
 
   /** @returns the book at the newest checkpoint after this state, or else the first entry that is missing */
   async restore(client: LatticeClient, known: State): Promise<Book | number> {
     const { site } = known;
-    const stored = await this.#checkpoints(client, site, `${this.#checkpointKey(known)}~`);
-    const values = Array.from(stored.values(), (parts) => jsonIn(parts.join('')));
+    const stored = await this.#readCheckpoints(client, site, getCheckpointName(known));
+    const newer = stored.filter(({ name }) => name > getCheckpointName(known));
+    const values = newer.map(({ text }) => jsonIn(text));
     const snapshot = this.#keys.openCheckpoint(values, known);
     if (snapshot === null) return known.head.sequence + 1;
     const book = new Book(this.#keys.genesis, snapshot, site === this.#site);
@@ -116,7 +144,8 @@ export class Chains {
     let next = oldestOf(book.state);
     for (let before = 0; before < next && next <= head.sequence;) {
       before = next;
-      for (const entry of await this.read(client, site, next, (sequence) => sequence > head.sequence))
+      const { entries } = await this.read(client, site, next, (sequence) => sequence > head.sequence);
+      for (const entry of entries)
         if (entry.sequence === next && entry.previous === (book.entries.at(-1)?.hash ?? entry.previous)) {
           book.remember(entry);
           next += 1;
@@ -127,7 +156,7 @@ export class Chains {
   }
 
   /**
-   * Stores a checkpoint unless the lattice has it, and deletes what it replaces.
+   * Stores a checkpoint unless the lattice has it, and removes what it replaces.
    *
    * @param isNew it may be on too few disks yet, so it is written in any case
    * @returns `behind`: there is a newer one
@@ -137,20 +166,24 @@ export class Chains {
     signed: Statement,
     isNew: boolean,
   ): Promise<'kept' | 'repaired' | 'behind'> {
-    const [site, key, text] = [this.#site, this.#checkpointKey(state), JSON.stringify(signed)];
-    const stored = await this.#nodes.any((client) => this.#checkpoints(client, site, key));
-    if ([...stored.keys()].some((other) => other > key)) return 'behind';
-    const isLost = stored.get(key)?.join('') !== text;
-    if (isNew || isLost)
-      for (let at = 0; at < text.length; at += PART_CHARACTERS)
-        await this.#nodes.put(
-          key + digitsOf(at),
-          text.slice(at, at + PART_CHARACTERS),
-          quorumOf(state.witnesses.length),
-        );
+    const name = getCheckpointName(state);
+    const text = JSON.stringify(signed);
+    const copies = quorumOf(state.witnesses.length);
+    const stored = await this.#nodes.any((client) => this.#readCheckpoints(client, this.#site, name));
+    if (stored.some((other) => other.name > name)) return 'behind';
+
+    const isLost = !stored.some((other) => other.text === text);
+    if (isNew || isLost) {
+      const pool = this.#keyOf(this.#site, 'checkpoint/slot/');
+      await this.#nodes.any((client) => storeInPool(client, pool, splitCheckpoint(name, text), copies));
+    }
+    const nameKey = this.#keyOf(this.#site, 'entry/checkpoint');
+    if (isNew || (await this.#nodes.any((client) => client.get(nameKey)))?.value !== name)
+      await this.#nodes.put(nameKey, name, copies);
     if (!isNew) return isLost ? 'repaired' : 'kept';
-    await this.#deleteBefore('checkpoint/', key);
-    await this.#deleteBefore('entry/', this.#entryKey(site, oldestOf(state)));
+
+    await this.#removeCheckpointsBefore(name);
+    await this.#removeEntriesBefore(oldestOf(state));
     return 'kept';
   }
 
@@ -159,11 +192,14 @@ export class Chains {
    *
    * @returns those that are deleted or overwritten; and those with a final rival, so that our chain is the wrong one
    */
-  async scrub(entries: readonly Kept[], key: string): Promise<Record<'lost' | 'contested', readonly Kept[]>> {
-    const stored = await this.#nodes.any((client) =>
-      this.#page(client, this.#site, entries[0]?.sequence ?? 0),
+  async scrub(
+    entries: readonly Kept[],
+    { key, head }: State,
+  ): Promise<Record<'lost' | 'contested', readonly Kept[]>> {
+    const from = entries[0]?.sequence ?? 0;
+    const { stored, last } = await this.#nodes.any((client) =>
+      this.#readForScrub(client, from, head.sequence),
     );
-    const last = Math.max(0, ...stored.keys());
     const valuesAt = (sequence: number): readonly Json[] => stored.get(sequence) ?? [];
     const lost = entries.filter(
       ({ sequence, sealed }) =>
@@ -204,33 +240,69 @@ export class Chains {
     return entries.filter((entry) => entry.sequence === sequence);
   }
 
-  /** @returns by sequence: all values of its key */
-  async #page(
-    client: LatticeClient,
-    site: string,
-    from: number,
-  ): Promise<ReadonlyMap<number, readonly Json[]>> {
-    const prefix = this.#keyOf(site, 'entry/');
-    const page = new Map<number, readonly Json[]>();
-    for await (const found of client.list({ prefix, start: this.#entryKey(site, from) })) {
-      const digits = found.key.slice(prefix.length);
-      if (/^\d{12}$/.test(digits) && page.set(Number(digits), valuesOf(found)).size === PAGE) break;
-    }
-    return page;
+  /** @returns one page of our chain, and the last sequence that the node is seen to have */
+  async #readForScrub(client: LatticeClient, from: number, head: number) {
+    const ring = this.#getRing(this.#site);
+    const numbered = await this.#readNumbered(client, this.#site, from);
+    const stored = mergeValues(await ring.read(client, from, from + PAGE), numbered.values);
+    const last = Math.max(0, ...stored.keys());
+    if (last >= Math.min(from + PAGE - 1, head)) return { stored, last };
+
+    // The end of the page is missing. The newest entries show whether the node is merely behind.
+    const newest = await ring.read(client, Math.max(from, head - PAGE), head + 1);
+    return { stored, last: Math.max(last, ...newest.keys()) };
   }
 
-  /** @returns by the prefix of each: its parts */
-  async #checkpoints(
-    client: LatticeClient,
-    site: string,
-    start: string,
-  ): Promise<ReadonlyMap<string, string[]>> {
-    const found = new Map<string, string[]>();
-    for await (const { key, value } of client.list({ prefix: this.#keyOf(site, 'checkpoint/'), start })) {
-      const name = key.slice(0, key.lastIndexOf('/') + 1);
-      found.set(name, [...(found.get(name) ?? []), typeof value === 'string' ? value : '']);
+  /** Reads one page of the keys `entry/<sequence>`. The name of the checkpoint follows the last such page. */
+  async #readNumbered(client: LatticeClient, site: string, from: number) {
+    const prefix = this.#keyOf(site, 'entry/');
+    const values: ValuesBySequence = new Map();
+    let checkpoint = '';
+    for await (const found of client.list({ prefix, start: this.#entryKey(site, from) })) {
+      const name = found.key.slice(prefix.length);
+      if (name === 'checkpoint' && typeof found.value === 'string') checkpoint = found.value;
+      if (/^\d{12}$/.test(name) && values.set(Number(name), [...valuesOf(found)]).size === PAGE) break;
     }
-    return found;
+    return { values, checkpoint };
+  }
+
+  /** @returns the checkpoints from this name on, oldest first. The text of one that lacks a part is no valid JSON. */
+  async #readCheckpoints(client: LatticeClient, site: string, firstName: string) {
+    const prefix = this.#keyOf(site, 'checkpoint/');
+    const slots = await readSlots(client, { prefix, start: prefix + firstName });
+    const parts = slots.flatMap(({ key, values }) =>
+      values.flatMap((value) => parseCheckpointPart(key.slice(prefix.length), value) ?? []),
+    );
+    const wanted = parts.filter(({ name }) => name >= firstName);
+    const ordered = wanted.toSorted((a, b) => a.name.localeCompare(b.name) || a.at - b.at);
+    return Array.from(Map.groupBy(ordered, ({ name, digest }) => name + digest).values(), (group) => {
+      // Two processes may have stored the same part.
+      const texts = new Map(group.map(({ at, text }) => [at, text]));
+      return { name: group[0]?.name ?? '', text: [...texts.values()].join('') };
+    });
+  }
+
+  async #removeCheckpointsBefore(name: string): Promise<void> {
+    const prefix = this.#keyOf(this.#site, 'checkpoint/slot/');
+    const isOlder = (value: Json): boolean => (CheckpointPart.safeParse(value).data?.name ?? '') < name;
+    await this.#nodes.any(async (client) => freeSlots(client, await readSlots(client, { prefix }), isOlder));
+    await this.#deleteBefore('checkpoint/', this.#keyOf(this.#site, `checkpoint/${name}`));
+  }
+
+  /** After its start, a process goes once around the whole ring, because it does not know what others have left. */
+  async #removeEntriesBefore(oldest: number): Promise<void> {
+    const ring = this.#getRing(this.#site);
+    for (let from = Math.max(this.#freedUntil, oldest - ring.size); from < oldest; from += PAGE) {
+      const to = Math.min(from + PAGE, oldest);
+      // Only the read may go to several nodes. Freeing a slot at several would cause conflicts.
+      const { client, slots } = await this.#nodes.any(async (node) => ({
+        client: node,
+        slots: await ring.readSlots(node, from, to),
+      }));
+      await ring.freeBefore(client, slots, oldest);
+      this.#freedUntil = to;
+    }
+    await this.#deleteBefore('entry/', this.#entryKey(this.#site, oldest));
   }
 
   async #deleteBefore(folder: string, end: string): Promise<void> {
@@ -242,8 +314,8 @@ export class Chains {
     });
   }
 
-  #checkpointKey({ site, epoch, head }: State): string {
-    return this.#keyOf(site, `checkpoint/${digitsOf(epoch)}/${digitsOf(head.sequence)}/`);
+  #getRing(site: string): Ring {
+    return new Ring(this.#keys.genesis, this.#keyOf(site, 'ring/'));
   }
 
   #entryKey(site: string, sequence: number): string {
@@ -253,6 +325,38 @@ export class Chains {
   #keyOf(site: string, rest: string): string {
     return `ledger/${site}/${this.#keys.genesisHash.slice(0, 16)}/${rest}`;
   }
+}
+
+/** Whether the page shows that the chain goes on beyond this state, although it lacks the next entry. */
+export function isBehindPage(state: State, { entries, checkpoint }: Page): boolean {
+  const next = state.head.sequence + 1;
+  if (entries.some(({ sequence }) => sequence > next)) return true;
+  return entries.length === 0 && checkpoint > getCheckpointName(state);
+}
+
+function getCheckpointName({ epoch, head }: State): string {
+  return `${digitsOf(epoch)}/${digitsOf(head.sequence)}/`;
+}
+
+function splitCheckpoint(name: string, text: string): readonly Json[] {
+  const digest = hash('sha256', text).slice(0, 16);
+  const parts: Json[] = [];
+  for (let at = 0; at < text.length; at += PART_CHARACTERS)
+    parts.push({ name, digest, at, text: text.slice(at, at + PART_CHARACTERS) });
+  return parts;
+}
+
+/** @param key The rest of the key after `checkpoint/`. Release 2.0 has the name and the position there. */
+function parseCheckpointPart(key: string, value: Json): z.infer<typeof CheckpointPart> | undefined {
+  const [, name, at] = /^(\d{12}\/\d{12}\/)(\d{12})$/.exec(key) ?? [];
+  const part = name === undefined ? value : { name, digest: '', at: Number(at), text: value };
+  return CheckpointPart.safeParse(part).data;
+}
+
+/** @returns the values of both, in the order of their sequences */
+function mergeValues(first: ValuesBySequence, second: ValuesBySequence): ValuesBySequence {
+  const sequences = [...new Set([...first.keys(), ...second.keys()])].sort((a, b) => a - b);
+  return new Map(sequences.map((one) => [one, [...(first.get(one) ?? []), ...(second.get(one) ?? [])]]));
 }
 
 /** @returns the new version; null: the key has another one than this */

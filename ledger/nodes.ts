@@ -73,7 +73,7 @@ export class Nodes {
     this.#identified.delete(peerId);
   }
 
-  /** Asks one node after the other, without waiting long for a slow one. @throws the first error if all fail */
+  /** Asks one node after the other, without waiting long for a slow one. @throws if all fail */
   async any<T>(ask: (client: LatticeClient) => Promise<T>): Promise<T> {
     const [first, tries]: [number, Promise<{ at: number; answer: T; ms: number }>[]] = [this.#preferred, []];
     for (const i of this.clients.keys()) {
@@ -95,7 +95,7 @@ export class Nodes {
         break;
     }
     const { at, answer, ms } = await Promise.any(tries).catch(({ errors }: AggregateError) =>
-      Promise.reject(errors[0]),
+      Promise.reject(errors.find(isNodeFull) ?? errors[0]),
     );
     this.#preferred = at;
     this.#usualMs += (ms - this.#usualMs) / 4;
@@ -106,6 +106,11 @@ export class Nodes {
   async put(key: string, value: Json, copies: number): Promise<void> {
     await this.any((client) => client.put(key, value, { w: copies, timeoutMs: CLIENT.callMs }));
   }
+}
+
+/** Whether a node has refused a write because its memory or its disk is full. */
+export function isNodeFull(error: unknown): boolean {
+  return error instanceof LatticeError && (error.status === 507 || isNodeFull(error.cause));
 }
 
 /** @throws LatticeError */

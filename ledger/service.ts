@@ -7,7 +7,7 @@ import { LatticeError, type LatticeClient } from '../client/index.ts';
 import { ArchiveImport } from './archive-import.ts';
 import { writeArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
-import { Chains, PAGE } from './chains.ts';
+import { Chains, isBehindPage, PAGE } from './chains.ts';
 import type { Kept, Place } from './core/book.ts';
 import type { Entry } from './core/schema.ts';
 import { Site, TICK_MS, type Effect, type Input, type Status } from './core/site.ts';
@@ -15,7 +15,7 @@ import { quorumOf, type State } from './core/state.ts';
 import type { Directory } from './directory.ts';
 import type { Keys, Receipt, Statement } from './keys.ts';
 import { pathOf, treeOf, type Tree } from './merkle.ts';
-import type { Nodes } from './nodes.ts';
+import { isNodeFull, type Nodes } from './nodes.ts';
 
 export interface ServiceModules {
   readonly keys: Keys;
@@ -36,6 +36,8 @@ type Checkpoint = Extract<Effect, { type: 'checkpoint' }>;
 const SLOW_READ_MS = 400;
 const UPKEEP_EVERY_MS = 3_000;
 const IMPORT_EVERY_MS = 1_000;
+/** The status names a full node for this long after it has refused a write. A refused write is repeated sooner. */
+const FULL_NODE_MS = 10_000;
 
 /** The process needs no state of its own to start, so it may be killed at any moment. */
 export class Service {
@@ -64,6 +66,8 @@ export class Service {
   #gap: number | null = null;
   /** the last error of the lattice */
   #trouble: string | null = null;
+  /** The last time that a node refused a write for lack of room, and its advice. */
+  #fullNode = { at: -Infinity, message: '' };
   #logged = '';
 
   constructor(modules: ServiceModules, options: ServiceOptions) {
@@ -92,7 +96,10 @@ export class Service {
   }
 
   get status(): Status {
-    return this.site.statusAt(performance.now());
+    const now = performance.now();
+    const status = this.site.statusAt(now);
+    if (status.status === 'serving' || now - this.#fullNode.at > FULL_NODE_MS) return status;
+    return { ...status, reason: `${status.reason} A node is full: ${this.#fullNode.message}` };
   }
 
   /** What is wrong with the archive, or null if it works. Payments go on either way. */
@@ -229,10 +236,11 @@ export class Service {
     const before = head();
     reads.asked.set(client, performance.now());
     try {
-      const entries = await this.#chains.read(client, site, before + 1, (sequence) => sequence <= head());
-      this.#step({ type: 'read', site, entries });
+      const page = await this.#chains.read(client, site, before + 1, (sequence) => sequence <= head());
+      this.#step({ type: 'read', site, entries: page.entries });
       // The entries before a gap may have gone to the archive.
-      if (entries.some(({ sequence }) => sequence > head() + 1)) await this.#restore(client, site);
+      const state = this.site.books.get(site)?.state;
+      if (state !== undefined && isBehindPage(state, page)) await this.#restore(client, site);
     } catch (error) {
       this.#failed(error);
     }
@@ -286,7 +294,7 @@ export class Service {
     const page = book.entries.filter(({ sequence }) => sequence >= this.#scrubFrom).slice(0, PAGE);
     this.#scrubFrom = page.length < PAGE ? 0 : (page.at(-1)?.sequence ?? 0) + 1;
     if (page.length === 0) return;
-    const { lost, contested } = await this.#chains.scrub(page, book.state.key);
+    const { lost, contested } = await this.#chains.scrub(page, book.state);
     if (contested[0] !== undefined) return this.#step({ type: 'forked', sequence: contested[0].sequence });
     // Meanwhile a checkpoint may have replaced some.
     for (const entry of lost.filter((one) => this.site.book?.entries.includes(one))) {
@@ -309,8 +317,16 @@ export class Service {
   readonly #failed = (error: unknown): null => {
     if (!(error instanceof LatticeError)) throw error;
     this.#trouble = error.message;
+    if (isNodeFull(error)) this.#noteFullNode(error.message);
     return null;
   };
+
+  /** The message has counters. Keeping the first one avoids a new status, and so a log line, for every retry. */
+  #noteFullNode(message: string): void {
+    const at = performance.now();
+    const isKnown = at - this.#fullNode.at <= FULL_NODE_MS;
+    this.#fullNode = { at, message: isKnown ? this.#fullNode.message : message };
+  }
 
   #logChanges(): void {
     const { site, status } = this;

@@ -8,7 +8,13 @@ import { poll } from '../../chaos/core/util/poll.ts';
 import { idOf, type Transfer } from '../../chaos/lattice/ledger/ops.ts';
 import { LedgerProcess, type Told } from '../../chaos/lattice/ledger/process.ts';
 import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
-import { LatticeClient } from '../../client/index.ts';
+import { LatticeClient, type Json } from '../../client/index.ts';
+
+interface StoredEntry {
+  readonly key: string;
+  readonly sequence: number;
+  readonly value: Json;
+}
 
 const WAIT_MS = 30_000;
 const LONG_MS = 180_000;
@@ -214,13 +220,12 @@ it(
   async () => {
     for (let i = 0; i < 3; i += 1) await pay(north, transferAt(north, 1));
     await until(async () => (await keysOf('checkpoint')).length > 0);
-    const [first = '', second = ''] = (await keysOf('entry')).slice(-3);
-    const values = await Promise.all([first, second].map(async (key) => (await lattice.get(key))?.value));
-    await lattice.delete(first, { w: 'all' });
-    await lattice.put(second, 'oops', { w: 'all' });
+    const [first, second] = (await listEntries()).slice(-3) as [StoredEntry, StoredEntry];
+    await lattice.delete(first.key, { w: 'all' });
+    await lattice.put(second.key, 'oops', { w: 'all' });
     await until(async () => {
-      const now = await Promise.all([first, second].map(async (key) => (await lattice.get(key))?.value));
-      return JSON.stringify(now) === JSON.stringify(values);
+      const stored = JSON.stringify(await listEntries());
+      return [first, second].every(({ value }) => stored.includes(JSON.stringify(value)));
     });
     await lattice.deletePrefix(`${await prefixOf()}checkpoint/`, { w: 'all' });
     await until(async () => (await keysOf('checkpoint')).length > 0);
@@ -232,16 +237,15 @@ it(
   'does not start without an entry, says which, and writes nothing into the gap',
   async () => {
     await Promise.all([north.kill(), north2.kill()]);
-    const key = (await keysOf('entry')).at(-2) ?? '';
-    const value = (await lattice.get(key))?.value ?? null;
+    const { key, sequence, value } = (await listEntries()).at(-2) as StoredEntry;
     await lattice.delete(key, { w: 'all' });
     await north.start();
     await until(async () => (await north.ask('/health')).includes('"incomplete"'));
     expect(await north.ask('/transfers', transferAt(north, 1))).toMatch(
-      new RegExp(`503.*Entry ${Number(key.slice(-12))} of north is missing`),
+      new RegExp(`503.*Entry ${sequence} of north is missing`),
     );
     expect(await lattice.get(key)).toBeNull();
-    await lattice.put(key, value);
+    await lattice.put(`${await prefixOf()}entry/${String(sequence).padStart(12, '0')}`, value);
     await north.untilServing();
     await restart(north2);
   },
@@ -342,7 +346,7 @@ it(
       (await pay(north, old)).outcome === 'archived'
     );
     await until(isForgotten, 2 * WAIT_MS);
-    await until(async () => !(await keysOf('entry')).some((key) => key.endsWith('/000000000001')));
+    await until(async () => !(await listEntries()).some(({ sequence }) => sequence === 1));
     await restart(north);
     expect((await pay(north, old)).outcome).toBe('archived');
     const sources = await ledger.export();
@@ -440,6 +444,16 @@ function urlOf(node: number): string {
 
 async function prefixOf(): Promise<string> {
   return `ledger/north/${/"ledger":"(\w{16})/.exec(await south.ask('/sites'))?.[1]}/`;
+}
+
+/** The entries in the north's ring, oldest first. */
+async function listEntries(): Promise<readonly StoredEntry[]> {
+  const entries = new Map<number, StoredEntry>();
+  for await (const { key, value } of lattice.list({ prefix: `${await prefixOf()}ring/` })) {
+    const sequence = Number(/"sequence":(\d+)/.exec(String(Reflect.get(Object(value), 'header')))?.[1]);
+    if (sequence > 0) entries.set(sequence, { key, sequence, value });
+  }
+  return [...entries.values()].sort((a, b) => a.sequence - b.sequence);
 }
 
 async function keysOf(folder: string): Promise<readonly string[]> {
