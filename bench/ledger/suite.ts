@@ -16,9 +16,11 @@ import { median, onlyOption, type Context, type Row, type Suite } from '../suite
 import { Payers, sideOf, SIDES, until, type Bank, type Figures, type Side } from './bank.ts';
 import { EtcdLinks } from './etcd-links.ts';
 import { openEtcdBank } from './etcd.ts';
+import { measureShares } from './shares.ts';
 import { startSites } from './sites.ts';
 
-const MEASURES = { connected, batches, partition, restart } as const;
+const MEASURES = { connected, batches, partition, restart, shares } as const;
+const MEASURES_WITHOUT_ETCD = ['restart', 'shares'];
 /** The warm-up lasts as long as this many turns. */
 const WARM_TURNS = 1.5;
 
@@ -36,7 +38,7 @@ export const ledger: Suite<Options> = {
   options: [
     whole('--rounds <n>', 'turns of each system; the median counts', 1, 100).default(3),
     whole('--seconds <n>', 'of one turn', 1, 600).default(4),
-    whole('--batch <n>', 'transfers in a request of the measure batches', 2, 1_000).default(100),
+    whole('--batch <n>', 'transfers in a request of the measures batches and shares', 2, 1_000).default(100),
     whole('--transfers <n>', 'settled before the restart', 1, 1e7).default(100_000),
     onlyOption(Object.keys(MEASURES)),
   ],
@@ -46,8 +48,10 @@ export const ledger: Suite<Options> = {
 async function run(options: Options, { sandbox, signal, progress }: Context): Promise<readonly Row[]> {
   const version = etcdVersion();
   if (version !== null) console.log(version);
-  else if (options.only.some((name) => name !== 'restart'))
-    throw new UsageError('etcd is not on the PATH: apt-get install etcd-server, or use --only restart');
+  else if (options.only.some((name) => !MEASURES_WITHOUT_ETCD.includes(name)))
+    throw new UsageError(
+      'etcd is not on the PATH: apt-get install etcd-server, or use --only restart shares',
+    );
   const build = await buildNode(sandbox);
   const rows: Row[] = [];
   for (const [name, measure] of Object.entries(MEASURES)) {
@@ -137,6 +141,11 @@ async function restart(
   ];
   if (!(await payers.matches('north', SIDES))) throw new Error('the restarted site serves wrong balances');
   return rows;
+}
+
+async function shares(build: Build, sandbox: Sandbox, { batch }: Options): Promise<readonly Row[]> {
+  const urls = (await startNodes(build, SERVERS, sandbox)).map(({ ports }) => urlOf(ports));
+  return measureShares(await startSites(urls, sandbox), batch);
 }
 
 /**
