@@ -2,6 +2,7 @@
  * When a site is lost, its archive may have final entries that no surviving node has received. The process that is to
  * continue the site publishes those entries again, so that all sites read them and the recovery keeps them.
  */
+import { existsSync, readdirSync } from 'node:fs';
 import type { Logger } from 'winston';
 import { LatticeError } from '../client/index.ts';
 import { readArchivedContinuation, type ChainPosition } from './branches.ts';
@@ -22,6 +23,8 @@ export class ArchiveImport {
   readonly #modules: ArchiveImportModules;
   readonly #directory: string;
   #loggedError = '';
+  /** The position and the files of the last complete import. Repeating that import would only cost time. */
+  #lastImport = '';
 
   constructor(modules: ArchiveImportModules, directory: string) {
     this.#modules = modules;
@@ -51,7 +54,11 @@ export class ArchiveImport {
     const next = getNextPosition(state);
     const position = gap === null || gap <= next.sequence ? next : { ...next, sequence: gap, previous: null };
     try {
+      const files = existsSync(this.#directory) ? readdirSync(this.#directory) : [];
+      const thisImport = JSON.stringify([position, files]);
+      if (thisImport === this.#lastImport) return;
       await this.#publishFrom(position, quorumOf(state.witnesses.length));
+      this.#lastImport = thisImport;
     } catch (error) {
       if (error instanceof LatticeError) throw error;
       if (String(error) === this.#loggedError) return;
