@@ -148,31 +148,40 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
 async function decide(service: Service, transfers: readonly Transfer[], waitMs: number) {
   const { site } = service;
   const before = bookOf(service);
-  for (const { id } of transfers) requireHome(service, id);
   // A refusal tells the payer that nothing has changed, so an id that the site knows is never validated again.
-  const undecided = transfers.filter(({ id }) => !before.isUsed(id));
-  if (undecided.length === 0) return transfers.map((transfer) => answerOf(service, before, transfer));
+  const isKnown = ({ id }: Transfer): boolean => homeOf(id) === site.name && before.isUsed(id);
+  if (transfers.every(isKnown)) return transfers.map((transfer) => answerOf(service, before, transfer));
 
   const time = requireTime(service, site.getEntryTime(performance.now()));
-  for (const { id, from, to } of undecided.filter((one) => !site.isWaiting(one.id))) {
-    if (deadlineOf(id) > time + DEADLINE_MS_MAX)
-      throw new Problem(
-        'bad-request',
-        `${id}: the deadline is more than ${DEADLINE_MS_MAX / 1_000} s ahead.`,
-      );
-    const unknown = [from, to].find((name) => !hasAccount(service, name));
-    if (unknown !== undefined) throw new Problem('bad-request', `${id}: there is no account ${unknown}.`);
-    if (from === to) throw new Problem('bad-request', `${id}: from and to are the same account.`);
-  }
-  if (site.waiting + transfers.length > WAITING_MAX)
-    throw new Problem('busy', 'Too many transfers are waiting.');
+  const mistakes = transfers.map((one) =>
+    isKnown(one) || site.isWaiting(one.id) ? null : findMistake(service, one, time),
+  );
+  const valid = transfers.filter((_, i) => mistakes[i] === null);
+  if (site.waiting + valid.length > WAITING_MAX) throw new Problem('busy', 'Too many transfers are waiting.');
   let decided = 0;
-  await service.submit({ type: 'submit', transfers }, waitMs, () => {
-    while (decided < transfers.length && site.book?.isUsed(transfers[decided]?.id ?? '')) decided += 1;
-    return decided === transfers.length;
+  await service.submit({ type: 'submit', transfers: valid }, waitMs, () => {
+    while (decided < valid.length && site.book?.isUsed(valid[decided]?.id ?? '')) decided += 1;
+    return decided === valid.length;
   });
+
   const book = bookOf(service);
-  return transfers.map((transfer) => answerOf(service, book, transfer));
+  return transfers.map((transfer, i) => {
+    const detail = mistakes[i] ?? null;
+    return detail === null
+      ? answerOf(service, book, transfer)
+      : ({ outcome: 'invalid', ...transfer, detail } as const);
+  });
+}
+
+/** @returns why the site does not take this new transfer, or null if it does */
+function findMistake(service: Service, { id, from, to }: Transfer, time: number): string | null {
+  const { name } = service.site;
+  if (homeOf(id) !== name) return `${id}: ${name} decides only ids with its name.`;
+  if (deadlineOf(id) > time + DEADLINE_MS_MAX)
+    return `${id}: the deadline is more than ${DEADLINE_MS_MAX / 1_000} s ahead.`;
+  const unknown = [from, to].find((account) => !hasAccount(service, account));
+  if (unknown !== undefined) return `${id}: there is no account ${unknown}.`;
+  return from === to ? `${id}: from and to are the same account.` : null;
 }
 
 /** @param asked an id, or the transfer that a payer has sent under it */
@@ -194,7 +203,8 @@ function answerOf(service: Service, book: Book, asked: Transfer | Pick<Transfer,
   };
 }
 
-function unlessProblem(answer?: ReturnType<typeof answerOf>): object | undefined {
+function unlessProblem(answer?: Awaited<ReturnType<typeof decide>>[number]): object | undefined {
+  if (answer?.outcome === 'invalid') throw new Problem('bad-request', answer.detail);
   if (answer?.outcome === 'id-reused')
     throw new Problem('id-reused', `${answer.id} is the id of another transfer.`);
   if (answer?.outcome !== 'archived') return answer;

@@ -263,8 +263,7 @@ export class Service {
   /** Only a process that waits for a recovery imports: it has never started, and too few witnesses can vote. */
   async #importArchive(): Promise<void> {
     const { book, hasStarted, proposer } = this.site;
-    if (book === undefined || hasStarted || proposer.voters >= quorumOf(book.state.witnesses.length))
-      return;
+    if (book === undefined || hasStarted || proposer.voters >= quorumOf(book.state.witnesses.length)) return;
     await this.#archiveImport.publishMissingEntries(book.state, this.#gap);
   }
 

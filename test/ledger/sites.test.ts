@@ -59,16 +59,9 @@ it('answers bad input with a problem, and changes nothing', async () => {
     expect(got.get('Content-Type')).toContain('application/problem+json');
     return status;
   };
-  const changes = [
+  const malformed = [
     ...[0, -1, 1.5, '1', 2 ** 53, null].map((amount) => ({ amount })),
-    ...[
-      'north.rent',
-      'north.1.a',
-      `${good.id}/b`,
-      transferAt(south, 1).id,
-      idOf('north', Date.now() + 600_000, 0),
-    ].map((id) => ({ id })),
-    ...['bia', 'nobody', 'constructor'].map((to) => ({ to })),
+    ...['north.rent', 'north.1.a', `${good.id}/b`].map((id) => ({ id })),
     { memo: 'x' },
   ].map((change) => ({ ...good, ...change }));
   for (const body of [
@@ -76,8 +69,9 @@ it('answers bad input with a problem, and changes nothing', async () => {
     '{',
     '[]',
     Array(1_001).fill(good),
-    ...changes,
-    ...changes.map((bad) => [good, bad]),
+    ...malformed,
+    ...malformed.map((bad) => [good, bad]),
+    ...createInvalidTransfers(),
   ])
     expect([body, await post(body)]).toEqual([body, 400]);
   const order = {
@@ -167,6 +161,21 @@ it.each([45_000, -25_000])(
   },
   LONG_MS,
 );
+
+it('refuses only the invalid transfers of a batch', async () => {
+  const invalid = createInvalidTransfers();
+  const response = await north.ask(
+    `/transfers?wait_ms=${WAIT_MS}`,
+    [...invalid, transferAt(north, 1)],
+    WAIT_MS,
+  );
+  expect(JSON.parse(response)).toMatchObject({
+    transfers: [
+      ...invalid.map(({ id }) => ({ id, outcome: 'invalid', detail: expect.stringContaining(id) })),
+      { outcome: 'settled' },
+    ],
+  });
+});
 
 it(
   'settles a batch of a thousand with the longest ids',
@@ -411,6 +420,15 @@ it(
 /** From Bia to Ana. */
 function transferAt({ site }: LedgerProcess, amount: number, leftMs = 20_000): Transfer {
   return { id: idOf(site, Date.now() + leftMs, (ids += 1)), from: 'bia', to: 'ana', amount };
+}
+
+function createInvalidTransfers(): readonly Transfer[] {
+  const changes = [
+    { id: transferAt(south, 1).id },
+    { id: idOf('north', Date.now() + 600_000, 0) },
+    ...['bia', 'nobody', 'constructor'].map((to) => ({ to })),
+  ];
+  return changes.map((change) => ({ ...transferAt(north, 1), ...change }));
 }
 
 async function pay(at: LedgerProcess, transfer: Transfer): Promise<Told> {

@@ -44,6 +44,8 @@ const Answers = z.object({
       z.object({ outcome: z.literal('settled'), ...final }),
       z.object({ reason: z.enum(['no-funds', 'funds-unreachable', 'expired']), ...final }),
       z.object({ outcome: z.enum(['pending', 'id-reused', 'archived']) }),
+      // Another process may have taken an earlier try, so a payer of the lab repeats a transfer that one finds invalid.
+      z.object({ outcome: z.literal('invalid').transform(() => 'pending' as const) }),
     ]),
   ),
 });
