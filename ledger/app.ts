@@ -7,11 +7,11 @@ import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
 import { z } from 'zod';
 import { lineOf } from './archive.ts';
-import { accountsOf, areConsistent } from './core/balances.ts';
+import { accountsOf, areConsistent, computeAgeMs } from './core/balances.ts';
 import { decisionAt, type Book } from './core/book.ts';
 import { Draft } from './core/draft.ts';
 import { deadlineOf, homeOf, isSameTransfer, SignedOrder, Transfer } from './core/schema.ts';
-import { WAITING_MAX } from './core/site.ts';
+import { WAITING_MAX, type Site } from './core/site.ts';
 import { quorumOf } from './core/state.ts';
 import type { Head } from './keys.ts';
 import { metricsOf } from './metrics.ts';
@@ -102,7 +102,11 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
   app.get('/accounts/:name', ({ params: { name } }, response) => {
     bookOf(service);
     if (!hasAccount(service, name)) throw new Problem('not-found', 'There is no such account.');
-    response.json({ ...accountsOf(books(), [name])[0], is_consistent: areConsistent(books()) });
+    response.json({
+      ...accountsOf(books(), [name])[0],
+      is_consistent: areConsistent(books()),
+      age_ms: computePeersAgeMs(service.site),
+    });
   });
 
   app.post('/orders', json, async (request, response) => {
@@ -259,8 +263,14 @@ function sitesOf({ site, keys, status }: Service) {
     site: site.name,
     ...status,
     is_consistent: areConsistent([...site.books.values()]),
+    age_ms: computePeersAgeMs(site),
     sites,
   };
+}
+
+function computePeersAgeMs(site: Site): number | null {
+  const peers = [...site.books.values()].filter((book) => book !== site.book);
+  return computeAgeMs(peers, Math.round(site.getAgreedTime(performance.now()) ?? Date.now()));
 }
 
 /** Our book, if it lacks no payment from before the start and can sign. A site that is only paused has one. */

@@ -36,6 +36,17 @@ export function areConsistent(books: readonly Book[]): boolean {
   );
 }
 
+/**
+ * For how long these sites may have paid without the books showing it. An idle site writes no entry, so its age grows
+ * as if it were cut off.
+ *
+ * @returns the age of the oldest of their last entries in ms, or null if the time of one is unknown
+ */
+export function computeAgeMs(books: readonly Book[], nowMs: number): number | null {
+  const times = books.flatMap(({ time }) => time ?? []);
+  return times.length < books.length ? null : nowMs - Math.min(nowMs, ...times);
+}
+
 function namesIn(books: readonly Book[]): ReadonlySet<string> {
   return new Set(books.flatMap(({ shares }) => [...shares.keys()]));
 }

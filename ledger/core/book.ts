@@ -19,6 +19,8 @@ const WEIGHT_MAX = 250_000;
 export interface Snapshot {
   readonly state: State;
   readonly shares: readonly (readonly [account: string, share: number])[];
+  /** The time of the last entry. The genesis and the checkpoints of release 2.0 have none. */
+  readonly time?: number | undefined;
 }
 
 /** An entry without its parsed operations, which would double the memory. */
@@ -34,19 +36,22 @@ export class Book implements Base {
   readonly genesis: Genesis;
   readonly shares: Map<string, number>;
   state: State;
+  /** The time of the last entry in epoch ms, if that is known. */
+  time: number | undefined;
   /** from `oldestOf(state)` on; empty unless it keeps ids */
   readonly entries: Kept[] = [];
   readonly #places = new Map<string, Place>();
   readonly #keepsIds: boolean;
 
   /** @param keepsIds false for another site's chain. Then it does not notice a repeated id */
-  constructor(genesis: Genesis, { state, shares }: Snapshot, keepsIds: boolean) {
+  constructor(genesis: Genesis, { state, shares, time }: Snapshot, keepsIds: boolean) {
     [this.genesis, this.state, this.#keepsIds] = [genesis, state, keepsIds];
     this.shares = new Map(shares);
+    this.time = time;
   }
 
   get snapshot(): Snapshot {
-    return { state: this.state, shares: [...this.shares] };
+    return { state: this.state, shares: [...this.shares], time: this.time };
   }
 
   /** Whether the last entry has ended a segment. */
@@ -92,6 +97,7 @@ export class Book implements Base {
     for (const [account, share] of draft.shares) this.shares.set(account, share);
     const weight = tail.weight + ENTRY_WEIGHT + operations.length;
     this.state = { ...draft.state, head: { sequence, hash }, tail: { ...tail, weight, deadline } };
+    this.time = time;
     this.remember(entry);
     if (weight >= this.genesis.checkpoint_every) this.#closeSegment(time);
     return null;

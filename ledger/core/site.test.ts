@@ -1,7 +1,8 @@
 import { oneOf } from '../../chaos/core/util/seeded.ts';
 import { keyOf, replayed, World } from '../../test/support/ledger-world.ts';
 import { integerFromEnv, volume } from '../../test/support/volume.ts';
-import { accountsOf } from './balances.ts';
+import { accountsOf, computeAgeMs } from './balances.ts';
+import type { Book } from './book.ts';
 import { deadlineOf, sum, type Transfer } from './schema.ts';
 
 const [NORTH, NORTH_2, SOUTH, SOUTH_2] = [0, 1, 2, 3];
@@ -42,6 +43,20 @@ it('pays from its share in a cut, and rejects more only once the other site is u
   world.run(2_000);
   expect(world.outcomeAt(NORTH, id)).toBe('funds-unreachable');
   expect([world.pay(NORTH, 141, 200), world.pay(SOUTH, 100, 200)]).toEqual(['funds-unreachable', 'settled']);
+});
+
+it("knows how old its view of another site's share is", () => {
+  const world = new World();
+  const getAgeAtSouth = () =>
+    computeAgeMs([world.process(SOUTH).books.get('north') as Book], world.process(NORTH).book?.time ?? 0);
+  expect(getAgeAtSouth()).toBeNull();
+  world.pay(NORTH, 1, 10_000);
+  world.isCut = true;
+  world.pay(NORTH, 50);
+  expect(getAgeAtSouth()).toBeGreaterThan(9_000);
+  world.isCut = false;
+  world.run(1_000);
+  expect(getAgeAtSouth()).toBe(0);
 });
 
 it.each(['n1', 'n2', 'n3', 'n4', 'n5'])('pays at once at every process while %s is down', (witness) => {

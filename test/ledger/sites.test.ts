@@ -134,7 +134,10 @@ it(
       JSON.stringify({ ...refused, outcome: 'settled', reason: 'no-funds' }),
     ])
       expect((await check(forged)).exitCode).toBe(1);
-    expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({ balance: 300 });
+    expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({
+      balance: 300,
+      age_ms: expect.any(Number),
+    });
     expect(await north2.ask('/metrics')).toContain('aethel_ledger_transfers_total{outcome="settled"} 1');
   },
   LONG_MS,
