@@ -45,6 +45,7 @@ export const PATIENT = [
   'test/contract/storage.test.ts',
   'test/fuzz/fuzz.test.ts',
   'test/ledger/archive.test.ts',
+  'test/ledger/keys.test.ts',
   'test/ledger/lost-votes.test.ts',
   'test/ledger/sites.test.ts',
   'test/node/audit.test.ts',

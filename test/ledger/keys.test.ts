@@ -1,0 +1,125 @@
+/** How the ledger stores entries, checkpoints and the backlog of its archive, on one real node. */
+import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
+import { LatticeClient } from '../../client/index.ts';
+import { createArchiveFile } from '../../ledger/archive.ts';
+import { Chains, isBehindPage, PAGE } from '../../ledger/chains.ts';
+import { beginnings, Book, type Snapshot } from '../../ledger/core/book.ts';
+import type { Entry } from '../../ledger/core/schema.ts';
+import { oldestOf } from '../../ledger/core/state.ts';
+import { newKey } from '../../ledger/directory.ts';
+import { Keys, publicKeyOf } from '../../ledger/keys.ts';
+import { Nodes } from '../../ledger/nodes.ts';
+
+const TIME = 1_800_000_000_000;
+const RING_SIZE = 32;
+
+let cluster: RealCluster;
+let client: LatticeClient;
+
+beforeAll(async () => {
+  const main = process.env['BUILT_NODE'] ?? '';
+  cluster = await openCluster('processes', { nodes: 1, runId: `ledger-keys-${process.pid}`, main });
+  client = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
+}, 120_000);
+
+afterAll(() => cluster.close());
+
+it('overwrites no entry when a site remembers more than its ring has pools', async () => {
+  const { chains, append } = createSite();
+  const entries = await append(2 * RING_SIZE + 5);
+  await chains.publish(entries[0] as Entry, 1);
+
+  const pages = [await chains.read(client, 'north', 1), await chains.read(client, 'north', PAGE + 1)];
+  expect(pages.flatMap((page) => page.entries.map(({ hash }) => hash))).toEqual(
+    entries.map(({ hash }) => hash),
+  );
+}, 120_000);
+
+it('needs no further keys and no tombstones as the chain grows, and a reader finds the checkpoint', async () => {
+  const { chains, book, beginning, append, keepCheckpoint, prefix } = createSite();
+  const keyCounts = [];
+  for (let round = 0; round < 6; round += 1) {
+    await append(12);
+    await keepCheckpoint();
+    keyCounts.push(await client.count({ prefix }));
+  }
+  expect(keyCounts.slice(-3)).toEqual(Array(3).fill(keyCounts[2]));
+  expect(await (await fetch(`${cluster.nodes[0]?.url}/metrics`)).text()).toMatch(
+    /^aethel_state_tombstones 0$/m,
+  );
+
+  expect(isBehindPage(beginning.state, await chains.read(client, 'north', 1))).toBe(true);
+  const restored = (await chains.restore(client, beginning.state)) as Book;
+  expect([restored.state.head, restored.entries[0]?.sequence]).toEqual([
+    book.state.head,
+    oldestOf(book.state),
+  ]);
+  expect(isBehindPage(book.state, await chains.read(client, 'north', 73))).toBe(false);
+}, 120_000);
+
+it('notices an overwritten entry, but not that a node lacks the newest one', async () => {
+  const { chains, book, append, prefix } = createSite();
+  await append(5);
+  await client.put(`${prefix}ring/000002/0`, 'oops');
+  await client.put(`${prefix}ring/000005/0`, '');
+  const { lost } = await chains.scrub(book.entries, book.state);
+  expect(lost.map(({ sequence }) => sequence)).toEqual([2]);
+});
+
+it('returns the files of the backlog, but no forged one', async () => {
+  const { chains, append } = createSite();
+  const entries = await append(3);
+  const file = await createArchiveFile('north', entries);
+  const shorter = await createArchiveFile('north', entries.slice(0, 2));
+  await chains.backlog.add(file, 1);
+  await chains.backlog.add({ ...shorter, name: file.name }, 1);
+
+  const files = [];
+  for await (const { name, content } of chains.backlog.readFiles())
+    files.push([name, content.toString('hex')]);
+  expect(files).toEqual([[file.name, file.content.toString('hex')]]);
+});
+
+/** A new ledger, in which every third entry ends a segment. Its checkpoints have several parts. */
+function createSite() {
+  const privateKey = newKey();
+  const key = publicKeyOf(privateKey);
+  const keys = new Keys({
+    version: 2,
+    operator_key: key,
+    checkpoint_every: 60,
+    sites: [{ name: 'north', public_key: key, witnesses: ['a', 'b', 'c'] }],
+    accounts: Array.from({ length: 3_000 }, (_, i) => ({ name: `a${i}`, shares: [1_000] })),
+  });
+  const chains = new Chains(keys, new Nodes({ urls: [cluster.nodes[0]?.url ?? ''] }), 'north');
+  const [beginning] = beginnings(keys.genesis, keys.genesisHash) as [Snapshot];
+  const book = new Book(keys.genesis, beginning, true);
+
+  const append = async (count: number): Promise<readonly Entry[]> => {
+    const entries: Entry[] = [];
+    while (entries.length < count) {
+      const sequence = book.state.head.sequence + 1;
+      const time = TIME + 1_000 * sequence;
+      const id = `north.${time / 1_000}.a`;
+      const operations = [
+        { type: 'transfer', id, from: 'a0', to: 'a1', amount: 1, outcome: 'settled' } as const,
+      ];
+      const entry = keys.seal(
+        { site: 'north', sequence, previous: book.state.head.hash, time, key, operations },
+        privateKey,
+      );
+      expect(book.apply(entry)).toBeNull();
+      await chains.publish(entry, 1);
+      entries.push(entry);
+    }
+    return entries;
+  };
+  const keepCheckpoint = () => {
+    const payload = JSON.stringify(book.snapshot);
+    const signed = { payload, signature: keys.sign('checkpoint', payload, privateKey) };
+    // The number of witnesses decides the number of copies.
+    return chains.keepCheckpoint({ ...book.state, witnesses: ['a'] }, signed, true);
+  };
+  const prefix = `ledger/north/${keys.genesisHash.slice(0, 16)}/`;
+  return { chains, book, beginning, append, keepCheckpoint, prefix };
+}
