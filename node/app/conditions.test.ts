@@ -50,6 +50,7 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   certificate_expiring: certificate(1.5 * DAY_MS),
   certificate_invalid: certificate(-DAY_MS),
   lost_protection: ({ lostProtections }) => set(lostProtections(), ['TLS']),
+  test_settings: ({ config }) => set(config.test, { limitsSeed: 0 }),
   reload: failing('settings'),
   second_lung: ({ lungs: { http } }) => set(http, { answering: [] }),
   discovery: failing('discovery'),
@@ -228,7 +229,11 @@ function healthy(clock: HandClock) {
       value;
   const alive = { state: 'alive' };
   return {
-    config: { latticeNodes: ['http://peer'], stateDir: 'state' },
+    config: {
+      latticeNodes: ['http://peer'],
+      stateDir: 'state',
+      test: { limitsSeed: null, failpoints: false },
+    },
     core: {
       retirement: null,
       damagedValues: { lost: 0, unreachable: 0 },

@@ -6,6 +6,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Config } from '../config/config.ts';
+import { findTestSettings } from '../config/test-settings.ts';
 import { expiring, notValid } from '../config/tls.ts';
 import type { Check } from '../observe/condition-watch.ts';
 import type { Incidents } from '../observe/incidents.ts';
@@ -196,6 +197,14 @@ function warningsOf(parts: CheckedParts): readonly Check[] {
       remedy:
         'Start it with its former settings; with compose, check COMPOSE_FILE in .env, and use no -f. If this is ' +
         'intended, delete the file `protections` in its state directory, and restart it.',
+    },
+    {
+      name: 'test_settings',
+      find: () =>
+        findTestSettings(parts.config.test)
+          .map(({ name, risk }) => `the test setting ${name} is on: ${risk}`)
+          .join('; '),
+      remedy: 'Unless this node is part of a test, remove the setting and restart the node.',
     },
     { name: 'certificate_expiring', find: () => expiring(settings.config.certificates), remedy: RENEW },
     { name: 'certificate_invalid', find: () => notValid(settings.config.certificates), remedy: RENEW },

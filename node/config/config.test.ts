@@ -555,6 +555,22 @@ it('never throws anything but ConfigError', () => {
   );
 });
 
+describe('settings for tests', () => {
+  it.each(['604800000', '60000'])('refuse an absence time of %s ms beside the small limits', (absenceMs) => {
+    expect(problemsOf({ AETHEL_TEST_LIMITS_SEED: '0', AETHEL_MEMBER_ABSENCE_MS: absenceMs })).toEqual([
+      { name: 'AETHEL_TEST_LIMITS_SEED', problem: expect.stringContaining('AETHEL_MEMBER_ABSENCE_MS') },
+    ]);
+  });
+
+  it.each([
+    [{ AETHEL_TEST_LIMITS_SEED: '0' }, ['AETHEL_TEST_LIMITS_SEED']],
+    [{ AETHEL_TEST_FAILPOINTS: 'true', AETHEL_MEMBER_ABSENCE_MS: '60000' }, ['AETHEL_TEST_FAILPOINTS']],
+    [{ AETHEL_TEST_FAILPOINTS: 'false', AETHEL_TEST_LIMITS_SEED: '' }, []],
+  ])('are accepted with a warning for each one that is on: %j', (env, names) => {
+    expect(load(env).warnings.map(({ name }) => name)).toEqual(names);
+  });
+});
+
 function load(env: Env, files: Readonly<Record<string, string>> = {}): Config {
   return loadConfig({ AETHEL_CLUSTER_KEY: KEY, ...env }, reading(files));
 }

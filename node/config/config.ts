@@ -29,6 +29,7 @@ import {
   type Secret,
   type SecretName,
 } from './secrets.ts';
+import { checkTestSettings, type TestConfig } from './test-settings.ts';
 import { readTls, type Validity, type TlsFiles } from './tls.ts';
 import { readTokens } from './token-file.ts';
 import { clip, type Complain, type Env } from './values.ts';
@@ -106,8 +107,8 @@ export interface Config {
   };
   /** `url` null: tracing is off */
   readonly traces: { readonly url: string | null; readonly percent: number };
-  /** for tests only; `limitsSeed` null: the limits are the usual ones */
-  readonly test: { readonly limitsSeed: number | null; readonly failpoints: boolean };
+  /** for tests only */
+  readonly test: TestConfig;
   /** path of the file that was read, for the start-up log; null: there was none */
   readonly envFile: string | null;
   /** values that were accepted but may not mean what was intended; for the start-up log */
@@ -179,7 +180,10 @@ export function inspectConfig(env: Env, files: Files): Inspection {
   for (const issue of variables.error?.issues ?? []) complain(String(issue.path[0]), issue.message);
   checkHeartbeat(given, complain);
   checkStateDirectories(given, complain);
-  if (variables.success) checkStateLimit(variables.data, warn);
+  if (variables.success) {
+    checkStateLimit(variables.data, warn);
+    checkTestSettings(toTestSettings(variables.data), given, complain, warn);
+  }
   const peers = {
     latticeNodes: Variables.shape.AETHEL_LATTICE_NODES.safeParse(given['AETHEL_LATTICE_NODES']).data ?? [],
     isDiscovering: given['AETHEL_DISCOVERY_DNS'] !== undefined,
@@ -338,10 +342,14 @@ function toConfig(variables: z.infer<typeof Variables>, { tokens, ...others }: O
       fileBytesMax: variables.AETHEL_LOG_FILE_BYTES_MAX,
     },
     traces: { url: variables.AETHEL_TRACES_URL ?? null, percent: variables.AETHEL_TRACES_PERCENT },
-    test: {
-      limitsSeed: variables.AETHEL_TEST_LIMITS_SEED ?? null,
-      failpoints: variables.AETHEL_TEST_FAILPOINTS,
-    },
+    test: toTestSettings(variables),
+  };
+}
+
+function toTestSettings(variables: z.infer<typeof Variables>): TestConfig {
+  return {
+    limitsSeed: variables.AETHEL_TEST_LIMITS_SEED ?? null,
+    failpoints: variables.AETHEL_TEST_FAILPOINTS,
   };
 }
 

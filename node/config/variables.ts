@@ -195,7 +195,7 @@ export const Variables = z.object({
     .optional()
     .describe(
       'For tests only. The node draws small pages, queues and timers from this seed, and a member that is silent ' +
-        'for a minute may stop counting. It must be the same on all nodes.',
+        'for a minute may stop counting. It must be the same on all nodes, and excludes `AETHEL_MEMBER_ABSENCE_MS`.',
     ),
   AETHEL_TEST_FAILPOINTS: flag()
     .default(false)
