@@ -353,7 +353,10 @@ export interface NodeStatus {
   readonly usage: { readonly memory: Usage; readonly store: Usage };
   readonly peers: readonly PeerStatus[];
   /** the members that count for `w=` */
-  readonly members: Omit<MembersReport, 'reachable' | 'suspects'>;
+  readonly members: Omit<MembersReport, 'reachable' | 'suspects'> & {
+    /** The other members that count, including those with which this node has no link. */
+    readonly counting: readonly NodeId[];
+  };
   readonly conditions: readonly Condition[];
 }
 

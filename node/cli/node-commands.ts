@@ -4,6 +4,7 @@ import type { ReadyResponse, StatusResponse } from '../http/schemas.ts';
 import type { Command } from './command.ts';
 import type { NodeClient } from './node-client.ts';
 
+const STATUS_BAD_REQUEST = 400;
 const STATUS_UNAVAILABLE = 503;
 
 export const NODE_COMMANDS: readonly Command[] = [
@@ -24,7 +25,7 @@ export const NODE_COMMANDS: readonly Command[] = [
     asksNode: true,
     examples: ['aethel members'],
     run: async ({ node, say }) => {
-      const status = await statusOf(node());
+      const status = await fetchStatusWithAllMembers(node());
       const { peer_id, zone, merkle_root, peers, members } = status;
       say(describeMembers(status), { peer_id, zone, merkle_root, peers, members });
       return EXIT.ok;
@@ -49,6 +50,14 @@ export const NODE_COMMANDS: readonly Command[] = [
 export async function statusOf(node: NodeClient): Promise<StatusResponse> {
   const { text } = await node.ask('/api/lattice/p2p/status');
   return JSON.parse(text) as StatusResponse;
+}
+
+/** Nodes of 1.0 and 2.0 refuse the parameter. Their plain status names the peers and up to 64 absent members. */
+async function fetchStatusWithAllMembers(node: NodeClient): Promise<StatusResponse> {
+  const { status, text } = await node.ask('/api/lattice/p2p/status?members=all', {
+    expected: [STATUS_BAD_REQUEST],
+  });
+  return status === STATUS_BAD_REQUEST ? statusOf(node) : (JSON.parse(text) as StatusResponse);
 }
 
 function describe(status: StatusResponse): string {
@@ -80,12 +89,23 @@ function describeMembers(status: StatusResponse): string {
   const absent = new Map(status.members?.absent.map((member) => [member.peer_id, member]));
   const hasZones = [status, ...status.peers].some(({ zone }) => zone !== undefined);
   const zoneCell = (text = '-'): readonly string[] => (hasZones ? [text] : []);
+  const counting = status.members?.counting && new Set(status.members.counting);
+  const countsCell = (id: string): string => {
+    const until = absent.get(id)?.counts_until;
+    if (until === null || counting?.has(id) === false) return 'no';
+    return until === undefined ? 'yes' : `until ${dateOf(until)}`;
+  };
+
   const rows = status.peers.map(({ peer_id, zone, url, p2p, http, merkle_root }) => {
-    const until = absent.get(peer_id)?.counts_until;
     const root = merkle_root === null ? 'unknown' : merkle_root === status.merkle_root ? 'same' : 'other';
-    const counts = until === undefined ? 'yes' : until === null ? 'no' : `until ${dateOf(until)}`;
-    return [peer_id, url ?? '-', linkOf(p2p), linkOf(http), root, counts, ...zoneCell(zone)];
+    return [peer_id, url ?? '-', linkOf(p2p), linkOf(http), root, countsCell(peer_id), ...zoneCell(zone)];
   });
+
+  // A node has no link with members that it knows only from a backup, or with most members of a large cluster.
+  const unlinked = new Set([...(counting ?? []), ...absent.keys()]);
+  for (const { peer_id } of status.peers) unlinked.delete(peer_id);
+  for (const id of unlinked) rows.push([id, '-', '-', '-', 'unknown', countsCell(id), ...zoneCell()]);
+
   const own = [status.peer_id, '(this node)', '-', '-', 'same', 'yes', ...zoneCell(status.zone)];
   return table([['PEER ID', 'URL', 'P2P', 'HTTP', 'ROOT', 'COUNTS', ...zoneCell('ZONE')], own, ...rows]);
 }

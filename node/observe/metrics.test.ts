@@ -216,6 +216,7 @@ function statusIn(mode: NodeStatus['mode'], heardMs: readonly (number | null)[] 
     members: {
       admitted: null,
       activeView: null,
+      counting: [],
       isMember: true,
       counted: 2,
       majority: 2,

@@ -269,7 +269,7 @@ export class Api implements LatticeApi {
       peers: core
         .peers()
         .map((peer) => peerStatus(peer, core.zoneOf(peer.id), surroundings.urlOf(peer.id), now)),
-      members: core.members(),
+      members: { ...core.members(), counting: core.counting() },
       conditions: this.conditions(),
     };
   }

@@ -243,6 +243,7 @@ export class FakeLattice implements LatticeApi {
         activeView: null,
         isMember: true,
         counted: 3,
+        counting: ['12D3KooWAway' as NodeId],
         majority: 2,
         zones: [],
         absent: [{ id: '12D3KooWAway' as NodeId, silentMs: 1, heardAtMs: 1, countsUntilMs: 2 }],

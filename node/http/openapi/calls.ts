@@ -108,7 +108,7 @@ export const CALLS: readonly Call[] = [
     id: 'getStatus',
     tag: 'Node',
     summary: 'Get the state of both lungs and of all known members',
-    query: NoQuery,
+    query: schemas.StatusQuery,
     answers: { 200: schemas.StatusResponse },
     problems: ['internal'],
   },

@@ -1,9 +1,9 @@
 /** The routes that monitors poll: health, readiness, status and metrics. */
 import type { Response, Router } from 'express';
 import { onlyMethods } from '../middleware/methods.ts';
-import { noQuery } from '../request/query.ts';
+import { noQuery, parseQuery } from '../request/query.ts';
 import { newRouter, type RouteContext } from './context.ts';
-import type { ReadyResponse } from '../schemas.ts';
+import { StatusQuery, type ReadyResponse } from '../schemas.ts';
 import { HEALTHY } from '../server/starting.ts';
 import { statusView, warningsView } from './views.ts';
 
@@ -36,8 +36,9 @@ export function monitorRoutes({ api, mayKnowReasons, metricsText }: RouteContext
 
   router
     .route('/api/lattice/p2p/status')
-    .get(noQuery, (_request, response) => {
-      response.json(statusView(api.status()));
+    .get((request, response) => {
+      const { members } = parseQuery(request, StatusQuery);
+      response.json(statusView(api.status(), { hasAllMembers: members === 'all' }));
     })
     .all(onlyMethods('GET, HEAD'));
 

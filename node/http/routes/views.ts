@@ -11,7 +11,8 @@ import { ABSENT_TOLD_MAX, VALUE_BYTES_MAX } from '../schemas.ts';
 import type { LinkStatusResponse, RecordSummaryResponse, StatusResponse } from '../schemas.ts';
 
 /** The answer of `GET /api/lattice/p2p/status`. */
-export function statusView(status: NodeStatus): StatusResponse {
+export function statusView(status: NodeStatus, { hasAllMembers } = { hasAllMembers: false }): StatusResponse {
+  const absent = hasAllMembers ? status.members.absent : status.members.absent.slice(0, ABSENT_TOLD_MAX);
   const reached = status.peers.filter((peer) => peer.p2p.state === 'alive').length;
   return {
     success: true,
@@ -60,7 +61,8 @@ export function statusView(status: NodeStatus): StatusResponse {
       ...(status.members.zones.length > 0 && { zones: [...status.members.zones] }),
       ...(status.members.activeView && { active_view: [...status.members.activeView] }),
       absent_count: status.members.absent.length,
-      absent: status.members.absent.slice(0, ABSENT_TOLD_MAX).map(({ id, heardAtMs, countsUntilMs }) => ({
+      ...(hasAllMembers && { counting: [...status.members.counting] }),
+      absent: absent.map(({ id, heardAtMs, countsUntilMs }) => ({
         peer_id: id,
         last_heard_at: heardAtMs,
         counts_until: countsUntilMs,

@@ -97,7 +97,13 @@ const MembersResponse = z
       .describe('Members met before and not heard now, by this node or by those that watch them.'),
     absent: z
       .array(AbsentMember)
-      .describe(`The absent members, longest silent first, at most ${ABSENT_TOLD_MAX} of them.`),
+      .describe(
+        `The absent members, longest silent first, at most ${ABSENT_TOLD_MAX} without \`members=all\`.`,
+      ),
+    counting: z
+      .array(PeerId)
+      .optional()
+      .describe('With `members=all`: the other members that count for `w=`.'),
   })
   .describe('The members that a write with `w=` counts.');
 

@@ -102,6 +102,13 @@ export const NoQuery = z.strictObject({});
 
 const flag = z.enum(['0', '1'], 'must be 0 or 1');
 
+export const StatusQuery = z.strictObject({
+  members: z
+    .enum(['all'], 'must be all')
+    .describe('`all`: the response has `members.counting`, and `members.absent` is not shortened.')
+    .optional(),
+});
+
 export const WriteQuery = z.strictObject({
   w: z
     .string()
