@@ -97,7 +97,13 @@ type SettingNames = {
 /** The setting behind each field of the configuration. The type makes sure that none is missing. */
 const SETTINGS: SettingNames = {
   nodeName: 'AETHEL_NODE_NAME',
-  http: { host: 'AETHEL_HTTP_HOST', port: 'AETHEL_HTTP_PORT', names: 'AETHEL_HTTP_NAMES' },
+  http: {
+    host: 'AETHEL_HTTP_HOST',
+    port: 'AETHEL_HTTP_PORT',
+    names: 'AETHEL_HTTP_NAMES',
+    watchersMax: 'AETHEL_WATCHERS_MAX',
+    eventStreamsMax: 'AETHEL_EVENT_STREAMS_MAX',
+  },
   p2p: {
     enabled: 'AETHEL_P2P_ENABLED',
     listen: 'AETHEL_P2P_LISTEN',

@@ -4,6 +4,7 @@ import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluste
 import { inspectConfig, loadConfig } from './config.ts';
 import { checkConfig } from './check.ts';
 import { ConfigError, lineOf } from '../errors.ts';
+import { limitsOf } from '../http/admission/limits.ts';
 import type { Config, Inspection } from './config.ts';
 import { CLOSED, type Exposure, type Files } from './exposure.ts';
 import type { Env } from './values.ts';
@@ -553,6 +554,12 @@ it('never throws anything but ConfigError', () => {
     }),
     { numRuns: volume(100, 500) },
   );
+});
+
+it('takes the limits on streams from their settings', () => {
+  const { http } = load({ AETHEL_WATCHERS_MAX: '600', AETHEL_EVENT_STREAMS_MAX: '8' });
+  expect(limitsOf(http).pools).toMatchObject({ watchers: { capacity: 600 }, eventStreams: { capacity: 8 } });
+  expect(problemsOf({ AETHEL_WATCHERS_MAX: '0' })).toMatchObject([{ name: 'AETHEL_WATCHERS_MAX' }]);
 });
 
 describe('settings for tests', () => {

@@ -42,7 +42,13 @@ import type { NodeId } from '../protocol/ids.ts';
 export interface Config {
   readonly nodeName: string;
   /** `names`: host names under which clients reach the API, besides addresses and private names */
-  readonly http: { readonly host: string; readonly port: number; readonly names: readonly string[] };
+  readonly http: {
+    readonly host: string;
+    readonly port: number;
+    readonly names: readonly string[];
+    readonly watchersMax: number;
+    readonly eventStreamsMax: number;
+  };
   readonly p2p: {
     readonly enabled: boolean;
     readonly listen: readonly string[];
@@ -305,6 +311,8 @@ function toConfig(variables: z.infer<typeof Variables>, { tokens, ...others }: O
       host: variables.AETHEL_HTTP_HOST,
       port: variables.AETHEL_HTTP_PORT,
       names: variables.AETHEL_HTTP_NAMES.map((name) => name.toLowerCase()),
+      watchersMax: variables.AETHEL_WATCHERS_MAX,
+      eventStreamsMax: variables.AETHEL_EVENT_STREAMS_MAX,
     },
     p2p: {
       enabled: variables.AETHEL_P2P_ENABLED,

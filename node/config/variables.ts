@@ -1,5 +1,6 @@
 /** The settings of a node with their parsers, defaults and descriptions: the source of docs/reference/settings.md. */
 import * as z from 'zod';
+import { STREAM_DEFAULTS } from '../http/admission/limits.ts';
 import { isNodeId } from '../protocol/ids.ts';
 import { ZONE_NAME } from '../protocol/members/zones.ts';
 import { PROXY_VARIABLES } from './proxies.ts';
@@ -127,6 +128,16 @@ export const Variables = z.object({
       'Allowed `Host` headers, against DNS rebinding: a read without a token gets 421 under any other name. IP ' +
         'addresses, names without a dot and private names (`.internal`, `.local`, `.svc`) are always allowed.',
     ),
+  /** Every stream is a request too, and a node takes 4,096 of those. */
+  AETHEL_WATCHERS_MAX: integer(1, 4_096)
+    .default(STREAM_DEFAULTS.watchersMax)
+    .describe(
+      'The clients of `/api/lattice/watch`. One address gets half of them, and an eighth is kept for operators. ' +
+        'Each may take 80 KiB of memory. See [Limits on clients](client-limits.md).',
+    ),
+  AETHEL_EVENT_STREAMS_MAX: integer(1, 1_024)
+    .default(STREAM_DEFAULTS.eventStreamsMax)
+    .describe('The clients of `/api/lattice/events`, shared in the same way. Each may take 1 MiB of memory.'),
   /** ms; with 250 and a suspicion of 1000 a black hole is noticed in 1.01–1.05 s, without false alarms (measured) */
   AETHEL_HEARTBEAT_INTERVAL_MS: integer(20, 60_000)
     .default(250)

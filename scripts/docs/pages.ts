@@ -1,5 +1,6 @@
 /** The generated pages: each path, and the function that gives its text. */
 import { httpPage } from './http-page.ts';
+import { formatClientLimitsPage } from './client-limits-page.ts';
 import { commandsPage } from './commands-page.ts';
 import { metricsPage } from './metrics-page.ts';
 import { settingsPage } from './settings-page.ts';
@@ -12,6 +13,7 @@ export const GENERATED_PAGES: Readonly<Record<string, () => string | Promise<str
   'docs/reference/commands.md': commandsPage,
   'docs/reference/metrics.md': metricsPage,
   'docs/reference/settings.md': settingsPage,
+  'docs/reference/client-limits.md': formatClientLimitsPage,
   'docs/reference/faults.md': faultsPage,
   'docs/reference/lab-api.md': labApiPage,
   'docs/reference/lab-commands.md': labCommandsPage,

@@ -1,7 +1,7 @@
 /**
  * All limits on clients, in one table. The sizes are chosen for a container of 512 MB; the floods in
  * test/node/http-floods.test.ts and test/node/bulk-load.test.ts check them. Raising one gains little, because one
- * thread does all the work.
+ * thread does all the work. docs/reference/client-limits.md is generated from this table.
  */
 import type { PoolOptions } from './pool.ts';
 
@@ -60,9 +60,27 @@ export interface Limits {
 export interface LimitOverrides {
   /** connections that the process can afford; default and at most 4,224 */
   readonly connectionsMax?: number;
+  /** Clients of `/api/lattice/watch`; default 256. */
+  readonly watchersMax?: number;
+  /** Clients of `/api/lattice/events`; default 64. */
+  readonly eventStreamsMax?: number;
   /** default 1 MiB */
   readonly pageBytesMax?: number;
   readonly pools?: Readonly<Partial<Record<PoolName, Partial<PoolOptions>>>>;
+}
+
+/** The default capacities that settings can change. */
+export const STREAM_DEFAULTS = {
+  watchersMax: POOLS.watchers.capacity,
+  eventStreamsMax: POOLS.eventStreams.capacity,
+};
+
+/** Returns how much of a pool one ordinary client may hold, and how much only operators may use. */
+export function getPoolShares({ capacity, ownerShare = 1, reservedShare = 0 }: PoolOptions): {
+  readonly perOwner: number;
+  readonly reserved: number;
+} {
+  return { perOwner: Math.ceil(ownerShare * capacity), reserved: Math.floor(reservedShare * capacity) };
 }
 
 /** The table with the overrides applied. */
@@ -72,6 +90,11 @@ export function limitsOf(overrides: LimitOverrides): Limits {
   const pools: Record<PoolName, PoolOptions> = {
     ...POOLS,
     requests: { ...POOLS.requests, capacity: Math.max(1, connectionsMax - spare) },
+    watchers: { ...POOLS.watchers, capacity: overrides.watchersMax ?? POOLS.watchers.capacity },
+    eventStreams: {
+      ...POOLS.eventStreams,
+      capacity: overrides.eventStreamsMax ?? POOLS.eventStreams.capacity,
+    },
   };
   for (const name of Object.keys(pools) as PoolName[])
     pools[name] = { ...pools[name], ...overrides.pools?.[name] };

@@ -6,6 +6,7 @@
  */
 import type { Request, Response } from 'express';
 import { HttpProblem } from '../../errors.ts';
+import { getPoolShares } from '../admission/limits.ts';
 import { succeeds } from '../auth/grants.ts';
 import { stoppingProblem } from '../middleware/problems.ts';
 import type { RouteContext } from './context.ts';
@@ -15,6 +16,8 @@ export const PATIENCE_BEATS = 4;
 
 /** Proxies would hold events back to buffer or to compress them. */
 const UNBUFFERED = { 'X-Accel-Buffering': 'no', 'Cache-Control': 'no-store, no-transform' };
+
+const SETTING_BY_POOL = { eventStreams: 'AETHEL_EVENT_STREAMS_MAX', watchers: 'AETHEL_WATCHERS_MAX' };
 
 /** The streams of one route. */
 export class EventStreams {
@@ -32,9 +35,12 @@ export class EventStreams {
     if (this.#context.closing.aborted) throw stoppingProblem({ mayBeWritten: false });
     const mayOperate = succeeds(() => this.#context.assertOperator(request));
     if (!this.#context.admission.tryHold(this.#pool, response, mayOperate)) {
-      throw new HttpProblem('unavailable', 'Too many clients are subscribed to the events of this node.', {
-        headers: { 'Retry-After': '5' },
-      });
+      const pool = this.#context.admission.limits.pools[this.#pool];
+      const { perOwner, reserved } = getPoolShares(pool);
+      const detail =
+        `Too many clients are subscribed. This node takes ${pool.capacity - reserved}, and ${perOwner} from one ` +
+        `address. Use another node, or raise ${SETTING_BY_POOL[this.#pool]}.`;
+      throw new HttpProblem('unavailable', detail, { headers: { 'Retry-After': '5' } });
     }
   }
 

@@ -83,6 +83,16 @@ it('gives one address half of the places, and ends all streams when the server c
   expect(lattice.watching).toEqual([]);
 });
 
+it('takes as many watchers as configured, and names the limit and its setting to the next one', async () => {
+  const { lattice, port } = await start({ watchersMax: 600, apiToken: 'secret' });
+  for (let count = 0; count < 300; count += 1) open(port);
+  await eventually(() => lattice.watching.length === 300);
+
+  const refused = open(port);
+  await eventually(() => refused.text.includes('}'));
+  expect(refused.text).toMatch(/503.*300 from one address.*AETHEL_WATCHERS_MAX/s);
+});
+
 function entry(value: string): ReadEntry {
   return { key: 'a/k', value, version: 'v', author: 'a' as NodeId, timestamp: 1, siblings: [] };
 }
