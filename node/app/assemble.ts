@@ -132,6 +132,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     if (!(await driver.flushed())) return;
     if (loss !== null) removeLoss(config.stateDir);
     await markJoined(config.stateDir);
+    audit.publishRestore(getPublishedAuditEnd());
   };
   const batchWriter: BatchWriter = {
     writeRecords: (batch) =>
@@ -204,10 +205,12 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       storeFailure: () => stateWatch.failure,
     },
   });
+  const getPublishedAuditEnd = (): string | null =>
+    auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value);
   const audit = new AuditLog(join(config.stateDir, AUDIT_FILE), {
     identity,
     logger,
-    published: auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value),
+    published: getPublishedAuditEnd(),
     // If the node cannot write now, it publishes the end of the log with the next action.
     ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
     noted: (action) => metrics.observeAudit(action),

@@ -77,6 +77,28 @@ export class AuditLog {
     this.#writing = this.#writing.then(() => this.#append(line));
   }
 
+  /**
+   * Publishes the last line if `aethel restore --replace` wrote it while the node was stopped. The first line of a new
+   * directory waits for the next action instead, so that the restored state keeps the root of its backup.
+   *
+   * @param published the end of the log as the cluster knows it now. If the file lacks that line, the gap must stay
+   *   visible, and nothing is published.
+   */
+  publishRestore(published: string | null): void {
+    if (published === this.#last) return;
+    const { identity, logger, ends } = this.#modules;
+    try {
+      const line = linesOf(this.#file).at(-1) ?? '';
+      const entry = hashOf(line) === this.#last ? entryOf(line) : null;
+      const isOwnRestore = entry?.node === identity.id && entry.action === 'restore';
+      if (!isOwnRestore || entry.detail?.mode !== 'replace') return;
+
+      if (endOf(this.#file, { ...this.#modules, published }) === this.#last) ends(this.#last);
+    } catch (error) {
+      logger.error('the audit log cannot be read', { reason: String(error) });
+    }
+  }
+
   /** Resolves when everything noted so far is in the file. */
   flush(): Promise<void> {
     return this.#writing;
@@ -112,7 +134,10 @@ function endOf(file: string, { published, identity }: AuditLogModules): string {
   if (published === hashOf(current.at(-1))) return published;
   const lines = [...linesOf(`${file}.1`), ...current];
   if (published === null) return hashOf(lines.at(-1));
-  const at = lines.findLastIndex((line) => hashOf(line) === published);
+  // A line that continues the published one shows a gap before itself, so the next line may continue it.
+  const at = lines.findLastIndex(
+    (line) => hashOf(line) === published || line.includes(`"previous":"${published}"`),
+  );
   const own = at === -1 ? undefined : lines.slice(at).findLast((line) => entryOf(line)?.node === identity.id);
   return own === undefined ? published : hashOf(own);
 }
@@ -138,7 +163,7 @@ export interface Entry {
   readonly at?: unknown;
   readonly action?: unknown;
   readonly by?: unknown;
-  readonly detail?: { readonly gap?: unknown; readonly reason?: unknown } | null;
+  readonly detail?: { readonly gap?: unknown; readonly reason?: unknown; readonly mode?: unknown } | null;
 }
 
 /** @returns null when the signature is not that of the node it names */
