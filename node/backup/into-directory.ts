@@ -34,6 +34,9 @@ import { partsOf, verifyBackup, type BackupFile } from './file.ts';
 /** The new node has written nothing. It learns the greatest stamp from the records. */
 const META: StoreMeta = { sequence: 0, wallMs: 0, counter: 0, metadata: null };
 
+/** Each transaction is flushed, so it collects the records of many parts. */
+const TRANSACTION_BYTES = 1_048_576;
+
 /** A store that is complete, but still has its temporary name. */
 interface Draft {
   readonly records: number;
@@ -118,14 +121,25 @@ async function writeDraft(stateDir: string, file: BackupFile): Promise<Draft> {
   const storage = await LmdbStorage.open(draft);
   const auditEnds: SignedRecord[] = [];
   let serial = 0;
+  let put: { readonly serial: number; readonly bytes: Uint8Array }[] = [];
+  let putBytes = 0;
   try {
     for await (const part of partsOf(file)) {
       if (part.type !== 'records') continue;
       const living = part.records.filter((record) => content.remove(record));
       auditEnds.push(...living.filter(({ key, dot }) => isReserved(key) && key === auditEndKey(dot.author)));
-      const put = living.map((record) => ({ serial: (serial += 1), bytes: keptForm(record) }));
+      for (const record of living) {
+        serial += 1;
+        put.push({ serial, bytes: keptForm(record) });
+        putBytes += record.bytes.length;
+      }
+
+      if (putBytes < TRANSACTION_BYTES) continue;
       await storage.write({ put, remove: [], meta: META });
+      put = [];
+      putBytes = 0;
     }
+    await storage.write({ put, remove: [], meta: META });
   } finally {
     await storage.close();
   }

@@ -6,12 +6,12 @@ import { randomBytes } from 'node:crypto';
 import { setImmediate as turn } from 'node:timers/promises';
 import { RECORD_AT } from '../protocol/state/kept-record.ts';
 import { Bodies } from '../protocol/state/memory/bodies.ts';
-import { trustStored, type VerifiedRecord } from '../protocol/state/record.ts';
+import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
 import { isReserved } from '../protocol/state/reserved.ts';
 import { identityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
 import { writeBackup } from '../runtime/backup.ts';
-import { partsOf, verifyBackup } from './file.ts';
+import type { OpenedBackup } from './damaged-backup.ts';
 import type { Found, StoreFile } from './store-file.ts';
 
 /** No stamp is too far ahead of this clock: a node has accepted each record before. */
@@ -41,12 +41,8 @@ export class Salvage {
   readonly #fromStrays = new Set<string>();
   #merged = 0;
 
-  /** @throws CodecError unless it is a whole backup */
-  async addBackup(path: string): Promise<void> {
-    const content = await verifyBackup(path);
-    for await (const part of partsOf(path))
-      for (const record of part.type === 'records' ? part.records : [])
-        if (content.remove(record)) await this.#merge(trustStored(record));
+  async addBackup({ records }: OpenedBackup): Promise<void> {
+    for await (const record of records) await this.#merge(record);
   }
 
   async addStore(file: StoreFile): Promise<void> {

@@ -83,6 +83,11 @@ export class StoreFile {
     this.bytes = fstatSync(this.#descriptor).size;
   }
 
+  /** Whether the file begins as an LMDB database. If not, it is a backup, or both meta pages are damaged. */
+  get hasMetaPage(): boolean {
+    return [0, ...PAGE_SIZES].some((at) => this.#meta(at) !== null);
+  }
+
   /** The records that the tree leads to. */
   *reachable(): Generator<Found, void, undefined> {
     const metas = [

@@ -20,6 +20,7 @@ import { dateOf } from './node-commands.ts';
 import { checkSettings, settingOf } from './settings.ts';
 
 const REFUSED_SHOWN_MAX = 10;
+const SALVAGE_ADVICE = '"aethel salvage FILE --out NEW" recovers its intact records';
 const CLUSTER_OPTIONS = ['delete-others', 'at', 'token-file', 'ca-file', 'cert-file'];
 
 export const BACKUP_COMMANDS: readonly Command[] = [
@@ -145,7 +146,7 @@ async function restore(call: Call): Promise<undefined> {
   await withFile(args[0] ?? '', run).catch((error: unknown): never => {
     if (!(error instanceof CodecError)) throw error;
     if (error instanceof BackupFormatError) throw new CommandError(error.reason, EXIT.store);
-    throw new CommandError(`the backup is damaged: ${error.reason}`, EXIT.store);
+    throw new CommandError(`the backup is damaged: ${error.reason}; ${SALVAGE_ADVICE}`, EXIT.store);
   });
 }
 

@@ -2,6 +2,7 @@
 import { appendFileSync, existsSync, globSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { exitOnStop } from '../app/signals.ts';
+import { openBackup, type OpenedBackup } from '../backup/damaged-backup.ts';
 import { Salvage } from '../backup/salvage.ts';
 import { StoreFile } from '../backup/store-file.ts';
 import { CommandError, EXIT } from '../errors.ts';
@@ -14,7 +15,7 @@ import { checkSettings, settingOf } from './settings.ts';
 
 export const SALVAGE_COMMAND: Command = {
   name: 'salvage',
-  summary: 'write the intact records of damaged stores to a backup, offline',
+  summary: 'write the intact records of damaged stores and backups to a new backup, offline',
   args: '[source...]',
   onClosedPipe: 'fail',
   options: [['--out <file>', 'the backup to write, which must not exist; "-" for standard output']],
@@ -45,16 +46,20 @@ async function salvage(call: Call): Promise<undefined> {
   exitOnStop(EXIT.interrupted);
   const merged = new Salvage();
   const stores: StoreFile[] = [];
+  const backups = new Map<string, OpenedBackup>();
   for (const path of (args.length > 0 ? args : [ownDirectory()]).flatMap(filesOf)) {
     // Pages change under the reader while a node runs, and would be reported as damaged.
     if (isLocked(dirname(path)))
       throw new CommandError(`a node is using ${dirname(path)}; stop it first`, EXIT.store);
     const file = new StoreFile(path);
     warn(`reading ${path} (${file.bytes} bytes)`);
-    if (file.read(0, BACKUP_START.length).toString('latin1') === BACKUP_START) await addBackup(merged, path);
-    else {
+    const backup = await findBackup(file);
+    if (backup === null) {
       stores.push(file);
       await merged.addStore(file);
+    } else {
+      backups.set(path, backup);
+      await merged.addBackup(backup);
     }
   }
   for (const file of stores) await merged.addStrays(file);
@@ -65,6 +70,7 @@ async function salvage(call: Call): Promise<undefined> {
   const [keys, { doubtful }] = [merged.state.size(), merged];
   const lines = [
     ...stores.map(describe),
+    ...[...backups].map(([path, backup]) => describeBackup(path, backup)),
     `${keys} keys with a value salvaged`,
     doubtful.length === 0
       ? 'no value comes from a free or damaged page, so no deleted value has returned from there'
@@ -79,6 +85,14 @@ async function salvage(call: Call): Promise<undefined> {
     keys,
     doubtful,
     stores: stores.map(({ path, damage }) => ({ path, unreadable: damage })),
+    backups: [...backups].map(([path, { damage, note }]) => ({
+      path,
+      damage: damage && {
+        reason: damage.reason,
+        is_complete: damage.isComplete,
+        signed_keys: note?.size ?? null,
+      },
+    })),
   };
   if (out !== '-') say(lines.join('\n'), json);
   else console.error(isJson ? JSON.stringify(json, null, 2) : lines.join('\n'));
@@ -99,11 +113,15 @@ function filesOf(source: string): readonly string[] {
   return names.toSorted().map((name) => join(source, name));
 }
 
-async function addBackup(merged: Salvage, path: string): Promise<void> {
+/** Returns null if the file is a store. If its first bytes are damaged, its records show what it is. */
+async function findBackup(file: StoreFile): Promise<OpenedBackup | null> {
+  const hasHeader = file.read(0, BACKUP_START.length).toString('latin1') === BACKUP_START;
+  if (!hasHeader && file.hasMetaPage) return null;
   try {
-    await merged.addBackup(path);
+    const backup = await openBackup(file);
+    return hasHeader || backup.hasRecords ? backup : null;
   } catch (error) {
-    throw error instanceof CodecError ? new CommandError(`${path}: ${error.reason}`, EXIT.store) : error;
+    throw error instanceof CodecError ? new CommandError(`${file.path}: ${error.reason}`, EXIT.store) : error;
   }
 }
 
@@ -123,6 +141,17 @@ function describe({ path, damage: { pages, keys, entries } }: StoreFile): string
   if (pages.length > 0) parts.push(`bad pages: ${some(pages.map(String))}`);
   if (keys.length > 0) parts.push(`damaged keys: ${some(keys)}`);
   return `${path}: ${parts.join('; ')}`;
+}
+
+function describeBackup(path: string, { damage, note }: OpenedBackup): string {
+  if (damage === null) return `${path}: the backup is intact`;
+  const start = `${path}: the backup is damaged (${damage.reason})`;
+  if (damage.isComplete) return `${start}, but all of its records were recovered`;
+  const extent =
+    note === null
+      ? 'its signed end is lost, so records may be missing'
+      : `it had ${note.size} keys, and records are missing`;
+  return `${start}; ${extent}. A key that changed during the backup may have its earlier value`;
 }
 
 function some(names: readonly string[]): string {

@@ -13,7 +13,7 @@
 import { CodecError, type ByteReader, type ByteWriter } from './codec.ts';
 import { nodeIdOf, PUBLIC_KEY_BYTES, publicKeyOf } from './ids.ts';
 import { runToEnd, type CooperativeTask } from './cooperative-task.ts';
-import { HASH_BYTES, lackingIn, lackingOfRun, PartialTree } from './state/log/commit-tree.ts';
+import { HASH_BYTES, lackingIn, lackingOfRun, LEAVES_MAX, PartialTree } from './state/log/commit-tree.ts';
 import {
   checkPlace,
   SEAL_HEAD_BYTES,
@@ -24,7 +24,7 @@ import {
 } from './state/log/commit.ts';
 import { ID_AT } from './state/kept-record.ts';
 import { receiveRecord, type ReceivedRecord } from './state/received-record.ts';
-import { bodyBytesOf, flagsOf, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
+import { bodyBytesOf, EXPIRES, flagsOf, sealOf, STAMP_AT, type SignedRecord } from './state/record.ts';
 import { SIGNATURE_BYTES } from './state/signature.ts';
 
 /** The most records in an answer. */
@@ -97,6 +97,40 @@ export function* readingRecords(
     records.push(...group);
   }
   return records;
+}
+
+/**
+ * Reads one group without the list around it. The signature is not checked.
+ *
+ * @param bytesMax of the body of one record
+ */
+export function readRecordGroup(reader: ByteReader, bytesMax: number): readonly SignedRecord[] {
+  return readGroup(reader, reader.varint(), LEAVES_MAX, bytesMax);
+}
+
+/** A quick test that rules out most offsets at which `readRecordGroup` would throw, and no other offset. */
+export function mayBeginGroup(bytes: Uint8Array, from: number): boolean {
+  let at = from;
+  const readVarint = (): number => {
+    let value = 0;
+    for (let scale = 1; scale <= Number.MAX_SAFE_INTEGER && at < bytes.length; scale *= 0x80) {
+      const byte = bytes[at] ?? 0;
+      at += 1;
+      value += (byte & 0x7f) * scale;
+      if (byte < 0x80) return value;
+    }
+    return Infinity;
+  };
+
+  const leaves = readVarint();
+  if (leaves < 1 || leaves > LEAVES_MAX) return false;
+  at += PUBLIC_KEY_BYTES;
+  const firstSequence = readVarint();
+  at += HASH_BYTES + SIGNATURE_BYTES;
+  const members = readVarint() + 1;
+  const skipped = readVarint();
+  const flags = bytes[at] ?? Infinity;
+  return firstSequence >= 1 && members + skipped <= leaves && flags <= EXPIRES;
 }
 
 function writeGroup(writer: ByteWriter, group: readonly Member[]): void {

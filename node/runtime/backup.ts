@@ -49,6 +49,11 @@ export const BACKUP_OPTIONS = {
   heldPages: 64,
 };
 
+/**
+ * The records of a commit share a signature within one part, so a damaged byte costs all of them. Each further part
+ * costs about 300 bytes for the signature and the hashes of its siblings.
+ */
+const RECORDS_PER_PART = 64;
 /** Even the longest keys then stay below the size limit of a part. */
 const OMITTED_PER_PART = 1_000;
 
@@ -176,8 +181,11 @@ function pageAfter(
 function appendPage(writer: BackupWriter, records: readonly SignedRecord[], held: Held): Uint8Array {
   const isHeld = ({ dot }: SignedRecord): boolean => dot.sequence <= (held.get(dot.author) ?? 0);
   const ids = records.filter(isHeld).map(({ id }) => id);
-  if (ids.length === 0) return writer.records(records);
-  return Buffer.concat([writer.held(ids), writer.records(records.filter((record) => !isHeld(record)))]);
+  const parts = ids.length === 0 ? [] : [writer.held(ids)];
+  const unheld = records.filter((record) => !isHeld(record));
+  for (let at = 0; at < unheld.length; at += RECORDS_PER_PART)
+    parts.push(writer.records(unheld.slice(at, at + RECORDS_PER_PART)));
+  return Buffer.concat(parts);
 }
 
 /** Removes keys from the set, and encodes their current live records. */

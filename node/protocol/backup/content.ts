@@ -3,7 +3,7 @@
  * about 100 bytes of memory for a record, because it keeps ids only.
  */
 import { CodecError } from '../codec.ts';
-import type { RecordId } from '../ids.ts';
+import type { Digest, RecordId } from '../ids.ts';
 import { MerkleTrie } from '../state/memory/merkle-trie.ts';
 import { pathOf } from '../state/merkle.ts';
 import { signedOf, verifySigned, type Signed, type SignedRecord } from '../state/record.ts';
@@ -46,6 +46,11 @@ export class BackupContent {
   get note(): StateNote {
     if (this.#note === null) throw new CodecError('the backup is cut off');
     return this.#note;
+  }
+
+  /** The root of the records that count so far. */
+  get root(): Digest {
+    return this.#trie.root();
   }
 
   /** Keys with records, deleted ones and those of the cluster itself included. */

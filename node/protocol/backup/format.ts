@@ -19,11 +19,11 @@ import type { SignedRecord } from '../state/record.ts';
 
 const FORMAT = 'aethel/backup/v2';
 const BACKUP_MAGIC = Buffer.from(`${FORMAT}\n`, 'latin1');
-const KIND = { anew: 1, records: 2, end: 3, held: 4, omitted: 5 } as const;
-const HEAD_BYTES = 1 + 4;
+export const KIND = { anew: 1, records: 2, end: 3, held: 4, omitted: 5 } as const;
+export const HEAD_BYTES = 1 + 4;
 const DIGEST_BYTES = 32;
 /** Size limit of one part. Writers stay far below it; a reader holds one part in memory. */
-const PART_BYTES_MAX = 8_388_608;
+export const PART_BYTES_MAX = 8_388_608;
 
 /** For each author, the sequence up to which a reader has the records from an interrupted backup. */
 export type Held = ReadonlyMap<NodeId, number>;
@@ -109,7 +109,8 @@ export class BackupReader {
       if (length > PART_BYTES_MAX) throw new CodecError(`part of ${length} bytes, at most ${PART_BYTES_MAX}`);
       if (this.#waiting.length < HEAD_BYTES + length) return;
       const part = this.#consume(HEAD_BYTES + length);
-      yield this.#read(part[0] ?? 0, part.subarray(HEAD_BYTES));
+      this.#hasEnd = part[0] === KIND.end;
+      yield decodePart(part[0] ?? 0, part.subarray(HEAD_BYTES));
     }
   }
 
@@ -126,29 +127,29 @@ export class BackupReader {
     this.#hash.update(taken);
     return taken;
   }
+}
 
-  #read(kind: number, body: Buffer): BackupPart {
-    switch (kind) {
-      case KIND.anew:
-        return { type: 'anew', paths: digestsIn(body) };
-      case KIND.held:
-        return { type: 'held', ids: digestsIn(body) as RecordId[] };
-      case KIND.omitted:
-        return { type: 'omitted', keys: keysIn(body) };
-      case KIND.records: {
-        const reader = new ByteReader(body);
-        const records = readRecords(reader, PART_BYTES_MAX);
-        reader.end();
-        return { type: 'records', records };
-      }
-      case KIND.end: {
-        this.#hasEnd = true;
-        const text = body.toString('utf8');
-        return { type: 'end', note: readStateNote(text), text };
-      }
-      default:
-        throw new CodecError(`part of kind ${kind}`);
+/** @throws CodecError if the body is no part of this kind */
+export function decodePart(kind: number, body: Buffer): BackupPart {
+  switch (kind) {
+    case KIND.anew:
+      return { type: 'anew', paths: digestsIn(body) };
+    case KIND.held:
+      return { type: 'held', ids: digestsIn(body) as RecordId[] };
+    case KIND.omitted:
+      return { type: 'omitted', keys: keysIn(body) };
+    case KIND.records: {
+      const reader = new ByteReader(body);
+      const records = readRecords(reader, PART_BYTES_MAX);
+      reader.end();
+      return { type: 'records', records };
     }
+    case KIND.end: {
+      const text = body.toString('utf8');
+      return { type: 'end', note: readStateNote(text), text };
+    }
+    default:
+      throw new CodecError(`part of kind ${kind}`);
   }
 }
 
