@@ -70,7 +70,7 @@ it.each<[string, (file: Buffer) => Buffer, number]>([
     const { salvage, wrong } = await salvaged(damage(Buffer.from(whole)));
     expect(wrong.length).toBeLessThanOrEqual(lostMax);
     expect(salvage.state.size()).toBeLessThanOrEqual(KEYS);
-    expect(salvage.doubtful).toEqual(
+    expect(salvage.findUncertainValues().doubtful).toEqual(
       expect.arrayContaining(wrong.filter((key) => salvage.state.hasValue(key))),
     );
   },
@@ -103,9 +103,15 @@ it('keeps a value deleted whose tombstone is lost, or else names it', async () =
   // The intact part of the tree shows that the value was removed.
   expect((await salvaged(damaged)).salvage.state.hasValue('gone7')).toBe(false);
   const { salvage } = await salvaged(damaged.fill(0, 0, 2 * PAGE));
-  expect([salvage.state.hasValue('gone7'), salvage.doubtful.includes('gone7')]).toEqual([true, true]);
+  expect([salvage.state.hasValue('gone7'), salvage.findUncertainValues().doubtful.includes('gone7')]).toEqual(
+    [true, true],
+  );
   const both = await salvaged(damaged, whole);
-  expect([both.wrong, both.salvage.doubtful, both.salvage.state.size()]).toEqual([[], [], KEYS]);
+  expect([both.wrong, both.salvage.findUncertainValues().doubtful, both.salvage.state.size()]).toEqual([
+    [],
+    [],
+    KEYS,
+  ]);
 });
 
 it('reads the store of 1.0, and keeps its collected tombstone', async () => {
@@ -127,7 +133,7 @@ async function salvaged(...files: readonly Buffer[]) {
     return new StoreFile(path);
   });
   for (const store of stores) await salvage.addStore(store);
-  for (const store of stores) await salvage.addStrays(store);
+  await salvage.addStrays();
   const { note, omitted } = readBackup(await buffer(salvage.backup()));
   expect([note.root, omitted]).toEqual([salvage.state.root(), []]);
   const wrong = Array.from({ length: KEYS }, (_, n) => n).flatMap((n) =>

@@ -8,10 +8,10 @@ import { RECORD_AT } from '../protocol/state/kept-record.ts';
 import { Bodies } from '../protocol/state/memory/bodies.ts';
 import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
-import { isReserved } from '../protocol/state/reserved.ts';
 import { identityFromSeed, SEED_BYTES } from '../protocol/state/signature.ts';
 import { writeBackup } from '../runtime/backup.ts';
 import type { OpenedBackup } from './damaged-backup.ts';
+import { Provenance, type SalvageSource, type UncertainValues } from './provenance.ts';
 import type { Found, StoreFile } from './store-file.ts';
 
 /** No stamp is too far ahead of this clock: a node has accepted each record before. */
@@ -38,28 +38,53 @@ export class Salvage {
     { self: this.#identity.id, sign: (bytes) => this.#identity.sign(bytes), bodies: this.#bodies },
     REPLICA_DEFAULTS,
   );
-  readonly #fromStrays = new Set<string>();
+  readonly #provenance = new Provenance();
+  readonly #stores = new Map<StoreFile, SalvageSource>();
   #merged = 0;
 
-  async addBackup({ records }: OpenedBackup): Promise<void> {
-    for await (const record of records) await this.#merge(record);
-  }
+  async addBackup(path: string, { records, note }: OpenedBackup): Promise<void> {
+    const source = this.#provenance.addSource(path, 'backup');
+    if (note !== null) {
+      source.nodes.add(note.peerId);
+      source.untilMs = note.timestamp;
+    }
 
-  async addStore(file: StoreFile): Promise<void> {
-    for (const found of file.reachable()) await this.#mergeFrom(file, found);
-  }
-
-  async addStrays(file: StoreFile): Promise<void> {
-    for (const window of file.strays()) {
-      for (const found of window)
-        if (await this.#mergeFrom(file, found)) this.#fromStrays.add(found.record.key);
-      await turn();
+    for await (const record of records) {
+      this.#provenance.addRecord(source, record, 'intact');
+      await this.#merge(record);
     }
   }
 
-  /** Keys whose values no intact tree and no backup has. Such a value may have been deleted or overwritten. */
-  get doubtful(): readonly string[] {
-    return [...this.#fromStrays].filter((key) => !isReserved(key) && this.state.hasValue(key)).toSorted();
+  async addStore(file: StoreFile): Promise<void> {
+    const source = this.#provenance.addSource(file.path, 'store');
+    this.#stores.set(file, source);
+    for (const found of file.reachable()) {
+      this.#provenance.addRecord(source, found.record, 'intact');
+      await this.#mergeFrom(file, found);
+    }
+    source.untilMs = Math.max(source.untilMs, file.untilMs);
+  }
+
+  /** Searches the free and damaged pages of all stores. */
+  async addStrays(): Promise<void> {
+    for (const [file, source] of this.#stores) {
+      for (const window of file.strays()) {
+        for (const found of window) {
+          this.#provenance.addRecord(source, found.record, 'stray');
+          await this.#mergeFrom(file, found);
+        }
+        await turn();
+      }
+    }
+  }
+
+  /** Returns the paths of the sources, in one group for each cluster. */
+  groupByCluster(): readonly (readonly string[])[] {
+    return this.#provenance.groupByCluster();
+  }
+
+  findUncertainValues(): UncertainValues {
+    return this.#provenance.findUncertainValues(this.state);
   }
 
   /** The bytes of the backup. */
@@ -73,11 +98,10 @@ export class Salvage {
     return writeBackup({ driver, state: this.state, identity: this.#identity, clock: { after } }, new Map());
   }
 
-  async #mergeFrom(file: StoreFile, { record, at }: Found): Promise<boolean> {
+  async #mergeFrom(file: StoreFile, { record, at }: Found): Promise<void> {
     const isFresh = await this.#merge(record);
     if (isFresh && this.#bodies.belongsOnDisk(record.bytes, 0))
       this.#large.set(this.state.lastSerial, { file, at, bytes: RECORD_AT + record.bytes.length });
-    return isFresh;
   }
 
   /** @returns whether the record is live now, and was not before */

@@ -25,6 +25,8 @@ import {
 } from '../protocol/state/record.ts';
 import { keyHint } from '../protocol/state/record-key.ts';
 import { CHECKSUM_BYTES, checkedContent, contentOf } from '../storage/checksum.ts';
+import { META_KEY } from '../storage/lmdb-environment.ts';
+import { decodeHeader } from '../storage/store-meta.ts';
 import { META } from '../storage/store-check.ts';
 
 /** A record with its author's signature. */
@@ -76,6 +78,7 @@ export class StoreFile {
   #knownUntil = Infinity;
   #entries = 0;
   #serialMax = -1;
+  #clockMs: number | null = null;
 
   constructor(path: string) {
     this.path = path;
@@ -86,6 +89,15 @@ export class StoreFile {
   /** Whether the file begins as an LMDB database. If not, it is a backup, or both meta pages are damaged. */
   get hasMetaPage(): boolean {
     return [0, ...PAGE_SIZES].some((at) => this.#meta(at) !== null);
+  }
+
+  /**
+   * The store has held no record with a later timestamp, in ms since the epoch. Infinity means that damage hides this
+   * time. Call `reachable` to its end first.
+   */
+  get untilMs(): number {
+    if (this.#knownUntil !== Infinity) return Infinity;
+    return this.#clockMs ?? (this.#gaps.length === 0 ? 0 : Infinity);
   }
 
   /** The records that the tree leads to. */
@@ -167,6 +179,10 @@ export class StoreFile {
   }
 
   *#entry({ key: serial, target, bytes }: PageNode): Generator<Found, void, undefined> {
+    if (serial === META_KEY) {
+      const header = checkedContent(META_KEY, this.read(target, bytes));
+      this.#clockMs = header === null ? Infinity : decodeHeader(header).meta.wallMs;
+    }
     // Negative keys describe the store.
     if (serial < 0) return void (this.#entries += 1);
     const kept = contentOf(this.read(target, bytes));

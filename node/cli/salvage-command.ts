@@ -3,6 +3,7 @@ import { appendFileSync, existsSync, globSync, renameSync, rmSync, statSync, wri
 import { dirname, join } from 'node:path';
 import { exitOnStop } from '../app/signals.ts';
 import { openBackup, type OpenedBackup } from '../backup/damaged-backup.ts';
+import type { UncertainValues } from '../backup/provenance.ts';
 import { Salvage } from '../backup/salvage.ts';
 import { StoreFile } from '../backup/store-file.ts';
 import { CommandError, EXIT } from '../errors.ts';
@@ -18,12 +19,15 @@ export const SALVAGE_COMMAND: Command = {
   summary: 'write the intact records of damaged stores and backups to a new backup, offline',
   args: '[source...]',
   onClosedPipe: 'fail',
-  options: [['--out <file>', 'the backup to write, which must not exist; "-" for standard output']],
+  options: [
+    ['--out <file>', 'the backup to write, which must not exist; "-" for standard output'],
+    ['--merge-unrelated', 'also merge sources that seem to belong to different clusters'],
+  ],
   help:
     'A source is a data.mdb, a backup, a state directory or a directory of slots; the default is AETHEL_STATE_SLOTS ' +
     'or AETHEL_STATE_DIR. Of a directory, it also reads the files that were set aside. Stop their nodes first. All ' +
     'sources are merged as members would merge them, and none is changed. The report says what could not be read, ' +
-    'and which values may have been deleted before; --json names all of them. Exits with 0 if it wrote a backup. ' +
+    'and which values may be out of date; --json names all of them. Exits with 0 if it wrote a backup. ' +
     'Then run "aethel restore --replace".',
   examples: [
     'aethel salvage --out salvaged.aethel',
@@ -37,7 +41,7 @@ const BACKUP_START = 'aethel/backup/';
 const NAMED_MAX = 20;
 
 async function salvage(call: Call): Promise<undefined> {
-  const { args, value, warn, say, write, isJson } = call;
+  const { args, has, value, warn, say, write, isJson } = call;
   const out = value('out');
   if (out === undefined || out === '') throw new CommandError('salvage needs --out <file>');
   if (out !== '-' && existsSync(out)) throw new CommandError(`${out} exists; name a new file`, EXIT.store);
@@ -59,31 +63,31 @@ async function salvage(call: Call): Promise<undefined> {
       await merged.addStore(file);
     } else {
       backups.set(path, backup);
-      await merged.addBackup(backup);
+      await merged.addBackup(path, backup);
     }
   }
-  for (const file of stores) await merged.addStrays(file);
+  await merged.addStrays();
+
+  if (!has('merge-unrelated')) assertOneCluster(merged.groupByCluster());
   if (merged.state.recordCount() === 0) throw new CommandError('no intact record was found', EXIT.store);
   if (out === '-') for await (const piece of merged.backup()) await write(piece);
   else await save(merged, out);
 
-  const [keys, { doubtful }] = [merged.state.size(), merged];
+  const keys = merged.state.size();
+  const uncertain = merged.findUncertainValues();
   const lines = [
     ...stores.map(describe),
     ...[...backups].map(([path, backup]) => describeBackup(path, backup)),
     `${keys} keys with a value salvaged`,
-    doubtful.length === 0
-      ? 'no value comes from a free or damaged page, so no deleted value has returned from there'
-      : `${doubtful.length} values come from free or damaged pages; ` +
-        `they may have been deleted or overwritten: ${some(doubtful)}`,
-    ...(stores.length > 1 || args.length > 1
-      ? ['a source that is much older than the others can return deleted values']
-      : []),
+    ...describeUncertainValues(uncertain),
   ];
   const json = {
     file: out,
     keys,
-    doubtful,
+    doubtful: uncertain.doubtful,
+    from_backup: uncertain.fromBackup,
+    from_older_source: uncertain.fromOlderSource,
+    uncertain_members: uncertain.members,
     stores: stores.map(({ path, damage }) => ({ path, unreadable: damage })),
     backups: [...backups].map(([path, { damage, note }]) => ({
       path,
@@ -96,6 +100,16 @@ async function salvage(call: Call): Promise<undefined> {
   };
   if (out !== '-') say(lines.join('\n'), json);
   else console.error(isJson ? JSON.stringify(json, null, 2) : lines.join('\n'));
+}
+
+function assertOneCluster(groups: readonly (readonly string[])[]): void {
+  if (groups.length <= 1) return;
+  const listed = groups.map((paths) => `(${paths.join(', ')})`).join(' and ');
+  throw new CommandError(
+    `the sources seem to belong to different clusters, because these have no node in common: ${listed}. ` +
+      'Name the sources of one cluster only, or pass --merge-unrelated',
+    EXIT.store,
+  );
 }
 
 function ownDirectory(): string {
@@ -148,10 +162,30 @@ function describeBackup(path: string, { damage, note }: OpenedBackup): string {
   const start = `${path}: the backup is damaged (${damage.reason})`;
   if (damage.isComplete) return `${start}, but all of its records were recovered`;
   const extent =
-    note === null
-      ? 'its signed end is lost, so records may be missing'
-      : `it had ${note.size} keys, and records are missing`;
+    note === null ? 'its end is lost, so records may be missing' : `some of ${note.size} keys are lost`;
   return `${start}; ${extent}. A key that changed during the backup may have its earlier value`;
+}
+
+function describeUncertainValues({
+  doubtful,
+  fromBackup,
+  fromOlderSource,
+  members,
+}: UncertainValues): string[] {
+  const risk = 'they may have been deleted or overwritten';
+  const findings = [
+    [doubtful, `values come from free or damaged pages; ${risk}`],
+    [fromBackup, `values come only from a backup; ${risk}`],
+    [fromOlderSource, `values are missing in a source that was written after them; ${risk}`],
+    [members, 'members are admitted only by such old or damaged sources; they may have been revoked'],
+  ] as const;
+
+  const lines = findings.flatMap(([names, text]) =>
+    names.length === 0 ? [] : `${names.length} ${text}: ${some(names)}`,
+  );
+  return lines.length > 0
+    ? lines
+    : ['no value comes from a free or damaged page, a backup or an older store'];
 }
 
 function some(names: readonly string[]): string {
