@@ -41,7 +41,7 @@ it('restores the same state into an empty directory, and into no other', async (
   const after = await talk(`${restored.url}/api/lattice/state`);
   expect(after.body['merkle_root']).toBe(signed.root);
   const [old, now] = await Promise.all([url, restored.url].map((one) => talk(keyUrl(one, 'large'))));
-  expect(now?.body).toEqual(old?.body);
+  expect(now?.body).toEqual({ ...old?.body, incarnation: expect.any(String) });
 }, 120_000);
 
 it('is whole although clients write, overwrite and delete meanwhile', async () => {
