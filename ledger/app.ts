@@ -7,11 +7,11 @@ import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
 import { z } from 'zod';
 import { lineOf } from './archive.ts';
-import { accountsOf, areConsistent } from './core/balances.ts';
+import { accountsOf, areConsistent, computeAgeMs } from './core/balances.ts';
 import { decisionAt, type Book } from './core/book.ts';
 import { Draft } from './core/draft.ts';
 import { deadlineOf, homeOf, isSameTransfer, SignedOrder, Transfer } from './core/schema.ts';
-import { WAITING_MAX } from './core/site.ts';
+import { WAITING_MAX, type Site } from './core/site.ts';
 import { quorumOf } from './core/state.ts';
 import type { Head } from './keys.ts';
 import { metricsOf } from './metrics.ts';
@@ -29,6 +29,7 @@ const PROBLEMS = {
   starting: 503,
   paused: 503,
   incomplete: 503,
+  'wrong-clock': 503,
   'no-key': 503,
   forked: 503,
 } as const;
@@ -61,8 +62,9 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
   const anonymous = new Set<Socket>();
 
   app.get('/health', (_request, response) => {
-    const { status } = service;
-    response.status(status.status === 'serving' ? 200 : 503).json({ site: site.name, ...status });
+    const { status, archiveAlarm } = service;
+    const health = { site: site.name, ...status, ...(archiveAlarm !== null && { alarm: archiveAlarm }) };
+    response.status(status.status === 'serving' ? 200 : 503).json(health);
   });
 
   app.use((request, response, next) => {
@@ -100,7 +102,11 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
   app.get('/accounts/:name', ({ params: { name } }, response) => {
     bookOf(service);
     if (!hasAccount(service, name)) throw new Problem('not-found', 'There is no such account.');
-    response.json({ ...accountsOf(books(), [name])[0], is_consistent: areConsistent(books()) });
+    response.json({
+      ...accountsOf(books(), [name])[0],
+      is_consistent: areConsistent(books()),
+      age_ms: computePeersAgeMs(service.site),
+    });
   });
 
   app.post('/orders', json, async (request, response) => {
@@ -110,7 +116,8 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
 
   app.get('/export', (_request, response) => {
     const { state, entries } = bookOf(service);
-    const head: Head = { site: site.name, ...state.head, time: Date.now() };
+    const time = requireTime(service, site.getAgreedTime(performance.now()));
+    const head: Head = { site: site.name, ...state.head, time };
     response
       .type('application/jsonl')
       .write(`${JSON.stringify(service.sign('head', JSON.stringify(head), state))}\n`);
@@ -144,27 +151,41 @@ export function ledgerServer(service: Service, token: string, failed: (error: un
 
 async function decide(service: Service, transfers: readonly Transfer[], waitMs: number) {
   const { site } = service;
-  bookOf(service);
-  for (const { id, from, to } of transfers) {
-    requireHome(service, id);
-    if (deadlineOf(id) > Date.now() + DEADLINE_MS_MAX)
-      throw new Problem(
-        'bad-request',
-        `${id}: the deadline is more than ${DEADLINE_MS_MAX / 1_000} s ahead.`,
-      );
-    const unknown = [from, to].find((name) => !hasAccount(service, name));
-    if (unknown !== undefined) throw new Problem('bad-request', `${id}: there is no account ${unknown}.`);
-    if (from === to) throw new Problem('bad-request', `${id}: from and to are the same account.`);
-  }
-  if (site.waiting + transfers.length > WAITING_MAX)
-    throw new Problem('busy', 'Too many transfers are waiting.');
+  const before = bookOf(service);
+  // A refusal tells the payer that nothing has changed, so an id that the site knows is never validated again.
+  const isKnown = ({ id }: Transfer): boolean => homeOf(id) === site.name && before.isUsed(id);
+  if (transfers.every(isKnown)) return transfers.map((transfer) => answerOf(service, before, transfer));
+
+  const time = requireTime(service, site.getEntryTime(performance.now()));
+  const mistakes = transfers.map((one) =>
+    isKnown(one) || site.isWaiting(one.id) ? null : findMistake(service, one, time),
+  );
+  const valid = transfers.filter((_, i) => mistakes[i] === null);
+  if (site.waiting + valid.length > WAITING_MAX) throw new Problem('busy', 'Too many transfers are waiting.');
   let decided = 0;
-  await service.submit({ type: 'submit', transfers }, waitMs, () => {
-    while (decided < transfers.length && site.book?.isUsed(transfers[decided]?.id ?? '')) decided += 1;
-    return decided === transfers.length;
+  await service.submit({ type: 'submit', transfers: valid }, waitMs, () => {
+    while (decided < valid.length && site.book?.isUsed(valid[decided]?.id ?? '')) decided += 1;
+    return decided === valid.length;
   });
+
   const book = bookOf(service);
-  return transfers.map((transfer) => answerOf(service, book, transfer));
+  return transfers.map((transfer, i) => {
+    const detail = mistakes[i] ?? null;
+    return detail === null
+      ? answerOf(service, book, transfer)
+      : ({ outcome: 'invalid', ...transfer, detail } as const);
+  });
+}
+
+/** @returns why the site does not take this new transfer, or null if it does */
+function findMistake(service: Service, { id, from, to }: Transfer, time: number): string | null {
+  const { name } = service.site;
+  if (homeOf(id) !== name) return `${id}: ${name} decides only ids with its name.`;
+  if (deadlineOf(id) > time + DEADLINE_MS_MAX)
+    return `${id}: the deadline is more than ${DEADLINE_MS_MAX / 1_000} s ahead.`;
+  const unknown = [from, to].find((account) => !hasAccount(service, account));
+  if (unknown !== undefined) return `${id}: there is no account ${unknown}.`;
+  return from === to ? `${id}: from and to are the same account.` : null;
 }
 
 /** @param asked an id, or the transfer that a payer has sent under it */
@@ -175,15 +196,19 @@ function answerOf(service: Service, book: Book, asked: Transfer | Pick<Transfer,
   const { type: _, outcome, ...transfer } = decisionAt(place.entry.sealed, place.index);
   if ('amount' in asked && !isSameTransfer(asked, transfer))
     return { outcome: 'id-reused', ...asked } as const;
+  const acceptedAt = new Date(place.entry.time).toISOString();
   return {
     ...(outcome === 'settled' ? { outcome } : ({ outcome: 'rejected', reason: outcome } as const)),
     ...transfer,
-    final_at: new Date(place.entry.time).toISOString(),
+    accepted_at: acceptedAt,
+    // This alias is deprecated, because the entry may have become final much later.
+    final_at: acceptedAt,
     receipt: service.receiptOf(place, book.state),
   };
 }
 
-function unlessProblem(answer?: ReturnType<typeof answerOf>): object | undefined {
+function unlessProblem(answer?: Awaited<ReturnType<typeof decide>>[number]): object | undefined {
+  if (answer?.outcome === 'invalid') throw new Problem('bad-request', answer.detail);
   if (answer?.outcome === 'id-reused')
     throw new Problem('id-reused', `${answer.id} is the id of another transfer.`);
   if (answer?.outcome !== 'archived') return answer;
@@ -203,6 +228,7 @@ async function obey(service: Service, signed: SignedOrder, waitMs: number): Prom
   const taken = (): number => site.book?.state.orders ?? 0;
   await service.until(() => taken() >= order.number - 1, Math.min(waitMs, EARLIER_ORDER_MS));
   if (isDone()) return true;
+  if (order.type !== 'recover') requireTime(service, site.getEntryTime(performance.now()));
   if (order.type === 'configure' || order.type === 'recover') {
     const { witnesses, public_key: key } = order;
     if (!service.hasKey(key)) refuse('this process has no file with the new key');
@@ -211,6 +237,8 @@ async function obey(service: Service, signed: SignedOrder, waitMs: number): Prom
     const added = witnesses.filter((one) => site.book?.state.witnesses.includes(one) !== true);
     if ((await service.countUnknown(added)) > 0) refuse('a new witness answers at none of its --nodes');
   }
+  const recoveryProblem = order.type === 'recover' ? service.findRecoveryProblem() : null;
+  if (recoveryProblem !== null) refuse(recoveryProblem);
   if (order.type === 'issue' && !hasAccount(service, order.account))
     refuse(`there is no account ${order.account}`);
   const problem = new Draft(site.book ?? bookOf(service), Date.now()).add({ type: 'order', ...signed });
@@ -235,8 +263,14 @@ function sitesOf({ site, keys, status }: Service) {
     site: site.name,
     ...status,
     is_consistent: areConsistent([...site.books.values()]),
+    age_ms: computePeersAgeMs(site),
     sites,
   };
+}
+
+function computePeersAgeMs(site: Site): number | null {
+  const peers = [...site.books.values()].filter((book) => book !== site.book);
+  return computeAgeMs(peers, Math.round(site.getAgreedTime(performance.now()) ?? Date.now()));
 }
 
 /** Our book, if it lacks no payment from before the start and can sign. A site that is only paused has one. */
@@ -248,6 +282,13 @@ function bookOf(service: Service): Book {
   throw status.status === 'serving'
     ? new Error('a serving site has a book')
     : new Problem(status.status, status.reason);
+}
+
+/** @param time null: the clocks do not agree, and the status says why */
+function requireTime({ status }: Service, time: number | null): number {
+  if (time !== null) return time;
+  if (status.status !== 'serving') throw new Problem(status.status, status.reason);
+  throw new Problem('wrong-clock', 'The clocks have only just come to agree. Repeat the request.');
 }
 
 function requireHome({ site }: Service, id: string): void {

@@ -1,3 +1,4 @@
+import { createArchiveFile, isGenuineArchiveFile } from './archive.ts';
 import { audit } from './audit.ts';
 import type { Entry, Operation } from './core/schema.ts';
 import { newKey } from './directory.ts';
@@ -56,7 +57,7 @@ it.each<[string, readonly (readonly Operation[])[]]>([
   ['was decided before', [[paid('1', 1)], [paid('1', 1)]]],
   ['was decided before', [[paid('1', 1), paid('1', 1)]]],
   ['belongs to another site', [[paid('', 1, 'south.1800000030.1')]]],
-  ['settles after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
+  ['is accepted after its deadline', [[paid('', 1, 'north.1799999999.1')]]],
   ['answers no request', [[exchange('credit', 'south', 50)]]],
   ['differs from its credit', [[exchange('request', 'south', 50), exchange('credit', 'south', 51)]]],
   ['is no signed entry', [[issue('north')]]],
@@ -82,6 +83,64 @@ it.each<[string, readonly Entry[]]>([
   expect(audited([...entries, ...SOUTH], { whole: [...NORTH, ...SOUTH] }).violations).toEqual([
     expect.stringContaining(violation),
   ]);
+});
+
+describe('a chain that was recovered after its first entry', () => {
+  const lost = chain('north', [[paid('1', 1)], [paid('2', 2)], [paid('3', 4)]]);
+  const [first] = lost as [Entry];
+  const key = publicKeyOf(PRIVATE.stranger);
+  const append = ({ sequence, hash }: Entry, operation: Operation, time = TIME): Entry =>
+    keys.seal(
+      { site: 'north', sequence: sequence + 1, previous: hash, time, key, operations: [operation] },
+      PRIVATE.stranger,
+    );
+  const createOrder = (after: string): Operation => {
+    const order = { type: 'recover', site: 'north', number: 1, public_key: key, witnesses: ['d', 'e', 'f'] };
+    return { type: 'order', ...keys.signOrder({ ...order, after }, PRIVATE.operator) };
+  };
+  const recovery = append(first, createOrder(first.hash));
+  const whole = [first, recovery, append(recovery, paid('4', 8))];
+
+  it.each([
+    ['before', [...lost, ...whole]],
+    ['within', [first, recovery, ...lost, ...whole]],
+  ])('is sound if the abandoned branch comes %s the one that counts', (_, entries) => {
+    expect(audited(entries, { whole })).toMatchObject({
+      violations: [],
+      settled: 2,
+      abandoned: 2,
+      accounts: [{ balance: 191 }, { balance: 209 }],
+    });
+  });
+
+  it('is contradicted by a receipt from the abandoned branch', () => {
+    const receipts = lost.flatMap((entry) => keys.openReceipt(receiptOf(entry, 'north')) ?? []);
+    expect(audited([...lost, ...whole], { whole, receipts }).violations).toEqual([
+      expect.stringContaining('two different entries 2'),
+    ]);
+  });
+
+  it('does not excuse two branches under the new key', () => {
+    const rival = append(first, createOrder(first.hash), TIME + 1);
+    expect(audited([first, rival, ...whole], { whole }).violations).toEqual([
+      expect.stringContaining('two different entries 2'),
+    ]);
+  });
+});
+
+it('takes an archive file only if it holds the entries that its name promises', async () => {
+  const file = await createArchiveFile('north', NORTH);
+  const other = await createArchiveFile('north', chain('north', [[paid('9', 1)]], 'stranger'));
+  const withHole = await createArchiveFile('north', NORTH.toSpliced(1, 1));
+  const files = [
+    file,
+    withHole,
+    { ...file, content: other.content },
+    { ...file, content: file.content.subarray(0, -1) },
+    { ...file, name: `../${file.name}` },
+  ];
+  const verdicts = await Promise.all(files.map((one) => isGenuineArchiveFile(keys, 'north', one)));
+  expect(verdicts).toEqual([true, false, false, false, false]);
 });
 
 it('needs a signed head of every site, and compares receipts', () => {

@@ -21,8 +21,14 @@ export function metricsOf(service: Service): () => Promise<string> {
   const ballots = new Counter(about('ballots_total', 'Ballots that it has taken.'));
   const serving = new Gauge(about('serving', '1 while its status is serving.'));
   const witnesses = new Gauge(about('witnesses_reachable', 'Witnesses that answered their last call.'));
+  const lost = new Gauge(
+    about('registers_lost', 'Witnesses that have no vote until their register is restored.'),
+  );
   const waiting = new Gauge(about('transfers_waiting', 'Transfers without an outcome.'));
   const sequence = new Gauge(about('sequence', 'The last entry that it has of each chain.', 'site'));
+  const archiveFailing = new Gauge(
+    about('archive_failing', '1 from a failed write until the archive has caught up.'),
+  );
   events.on('repaired', () => repairs.inc());
   events.on('advanced', (entry) => {
     const outcomes = entry?.operations.flatMap((one) => (one.type === 'transfer' ? one.outcome : [])) ?? [];
@@ -33,6 +39,8 @@ export function metricsOf(service: Service): () => Promise<string> {
     ballots.inc(site.proposer.ballots);
     serving.set(Number(service.status.status === 'serving'));
     witnesses.set(site.proposer.reachable);
+    lost.set(site.proposer.lost.length);
+    archiveFailing.set(Number(service.archiveAlarm !== null));
     waiting.set(site.waiting);
     for (const [name, { state }] of site.books) sequence.set({ site: name }, state.head.sequence);
     return registry.metrics();

@@ -1,6 +1,7 @@
 /** The nodes that a process talks to. A URL is only an address: the chain names witnesses by peer id. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { LatticeClient, LatticeError, type Json } from '../client/index.ts';
+import type { ClockReport } from './core/clocks.ts';
 
 export interface NodesOptions {
   /** base URLs, each of one node */
@@ -8,6 +9,15 @@ export interface NodesOptions {
   /** the lattice's API token */
   readonly token?: string | undefined;
 }
+
+export interface NodeIdentity {
+  readonly peerId: string;
+  /** of its store; absent if the store has never lost records */
+  readonly incarnation?: string | undefined;
+}
+
+/** The range in which a node's clock was when it responded, in epoch ms. */
+type ClockRange = Pick<ClockReport, 'earliestMs' | 'latestMs'>;
 
 /** Every call names its node, and reads what that node has. So there is no session, and no second endpoint. */
 const CLIENT = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
@@ -36,7 +46,8 @@ export class Nodes {
     const { urls, token } = this.#options;
     const find = async (url: string, i: number): Promise<LatticeClient> => {
       const client = this.clients[i];
-      if (client === undefined || (await peerIdAt(url, token)) !== peerId) throw new Error('another node');
+      if (client === undefined || (await fetchIdentity(url, token)).peerId !== peerId)
+        throw new Error('another node');
       return client;
     };
     const client = this.#identified.get(peerId) ?? (await Promise.any(urls.map(find)).catch(() => null));
@@ -45,12 +56,24 @@ export class Nodes {
     return client;
   }
 
+  /** @throws LatticeError if this node does not report its time now */
+  async readClock(peerId: string): Promise<ClockReport> {
+    const { urls, token } = this.#options;
+    const url = urls[this.clients.indexOf(await this.named(peerId))] ?? '';
+    const requestedAt = performance.now();
+    const { peerId: responder, clock } = await fetchIdentity(url, token);
+    if (responder !== peerId) this.forget(peerId);
+    if (responder !== peerId || clock === null)
+      throw new LatticeError(`The witness ${peerId} reports no time.`, 0);
+    return { ...clock, requestedAt };
+  }
+
   /** Its URL has led to another node. */
   forget(peerId: string): void {
     this.#identified.delete(peerId);
   }
 
-  /** Asks one node after the other, without waiting long for a slow one. @throws the first error if all fail */
+  /** Asks one node after the other, without waiting long for a slow one. @throws if all fail */
   async any<T>(ask: (client: LatticeClient) => Promise<T>): Promise<T> {
     const [first, tries]: [number, Promise<{ at: number; answer: T; ms: number }>[]] = [this.#preferred, []];
     for (const i of this.clients.keys()) {
@@ -72,7 +95,7 @@ export class Nodes {
         break;
     }
     const { at, answer, ms } = await Promise.any(tries).catch(({ errors }: AggregateError) =>
-      Promise.reject(errors[0]),
+      Promise.reject(errors.find(isNodeFull) ?? errors[0]),
     );
     this.#preferred = at;
     this.#usualMs += (ms - this.#usualMs) / 4;
@@ -85,17 +108,28 @@ export class Nodes {
   }
 }
 
+/** Whether a node has refused a write because its memory or its disk is full. */
+export function isNodeFull(error: unknown): boolean {
+  return error instanceof LatticeError && (error.status === 507 || isNodeFull(error.cause));
+}
+
 /** @throws LatticeError */
-export async function peerIdAt(url: string, token?: string): Promise<string> {
+export async function fetchIdentity(
+  url: string,
+  token?: string,
+): Promise<NodeIdentity & { readonly clock: ClockRange | null }> {
   const headers = token ? { Authorization: `Bearer ${token}` } : {};
   const init = { headers, signal: AbortSignal.timeout(CLIENT.tryMs) };
-  const answer: unknown = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init)
-    .then((response) => response.json())
-    .catch(() => null);
-  const { peer_id: peerId, detail = 'No node answers.' } = Object(answer) as Record<
-    string,
-    string | undefined
-  >;
+  const response = await fetch(`${url.replace(/\/+$/, '')}/api/lattice/p2p/identity`, init).catch(() => null);
+  const body = Object(await response?.json().catch(() => null)) as Record<string, string | undefined>;
+  const { peer_id: peerId, incarnation, time, detail = 'No node answers.' } = body;
   if (peerId === undefined) throw new LatticeError(`${url}: ${detail}`, 0);
-  return peerId;
+  return { peerId, incarnation, clock: parseClock(time, response?.headers.get('Date') ?? '') };
+}
+
+/** A node of release 2.0 reports its time only in the header `Date`, which has whole seconds. */
+function parseClock(time: unknown, dateHeader: string): ClockRange | null {
+  if (typeof time === 'number') return { earliestMs: time, latestMs: time + 1 };
+  const earliestMs = Date.parse(dateHeader);
+  return Number.isNaN(earliestMs) ? null : { earliestMs, latestMs: earliestMs + 1_000 };
 }

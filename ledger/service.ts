@@ -4,8 +4,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { LRUCache } from 'lru-cache';
 import type { Logger } from 'winston';
 import { LatticeError, type LatticeClient } from '../client/index.ts';
-import { archive } from './archive.ts';
-import { Chains, PAGE } from './chains.ts';
+import { ArchiveImport } from './archive-import.ts';
+import { writeArchiveFile } from './archive.ts';
+import { Archiver } from './archiver.ts';
+import { Chains, isBehindPage, PAGE } from './chains.ts';
 import type { Kept, Place } from './core/book.ts';
 import type { Entry } from './core/schema.ts';
 import { Site, TICK_MS, type Effect, type Input, type Status } from './core/site.ts';
@@ -13,7 +15,7 @@ import { quorumOf, type State } from './core/state.ts';
 import type { Directory } from './directory.ts';
 import type { Keys, Receipt, Statement } from './keys.ts';
 import { pathOf, treeOf, type Tree } from './merkle.ts';
-import type { Nodes } from './nodes.ts';
+import { isNodeFull, type Nodes } from './nodes.ts';
 
 export interface ServiceModules {
   readonly keys: Keys;
@@ -33,6 +35,9 @@ type Checkpoint = Extract<Effect, { type: 'checkpoint' }>;
 /** Then another node is asked too. */
 const SLOW_READ_MS = 400;
 const UPKEEP_EVERY_MS = 3_000;
+const IMPORT_EVERY_MS = 1_000;
+/** The status names a full node for this long after it has refused a write. A refused write is repeated sooner. */
+const FULL_NODE_MS = 10_000;
 
 /** The process needs no state of its own to start, so it may be killed at any moment. */
 export class Service {
@@ -41,8 +46,9 @@ export class Service {
   /** `advanced`: with the new entry of our chain, or null. `repaired`: a key of the lattice was written again */
   readonly events = new EventEmitter<{ advanced: [Entry | null]; repaired: [] }>().setMaxListeners(0);
   readonly #modules: ServiceModules;
-  readonly #options: ServiceOptions;
   readonly #chains: Chains;
+  readonly #archiveImport: ArchiveImport;
+  readonly #archiver: Archiver;
   /** by site: the nodes that are being asked for its chain, and since when */
   readonly #reads = new Map<string, { readonly asked: Map<LatticeClient, number>; turn: number }>();
   /** sites whose checkpoint is being read */
@@ -53,17 +59,30 @@ export class Service {
   });
   /** segments that are not archived yet come first */
   #archiving: Promise<unknown> = Promise.resolve();
-  /** the latest whose segments are archived */
+  /** the latest whose segments are in the archive or its backlog */
   #checkpoint: { readonly state: State; readonly signed: Statement; isNew: boolean } | null = null;
   #scrubFrom = 0;
+  /** The entry of our chain that the lattice has lacked since the chain last advanced. */
+  #gap: number | null = null;
   /** the last error of the lattice */
   #trouble: string | null = null;
+  /** The last time that a node refused a write for lack of room, and its advice. */
+  #fullNode = { at: -Infinity, message: '' };
   #logged = '';
 
   constructor(modules: ServiceModules, options: ServiceOptions) {
     const { keys, nodes, directory } = modules;
-    [this.#modules, this.#options, this.keys] = [modules, options, keys];
+    [this.#modules, this.keys] = [modules, keys];
     this.#chains = new Chains(keys, nodes, options.site);
+    this.#archiveImport = new ArchiveImport({ ...modules, chains: this.#chains }, options.archive);
+    this.#archiver = new Archiver(
+      {
+        writeFile: (file) => writeArchiveFile(options.archive, file),
+        backlog: this.#chains.backlog,
+        logger: modules.logger,
+      },
+      { site: options.site },
+    );
     this.site = new Site(
       {
         genesis: keys.genesis,
@@ -77,10 +96,18 @@ export class Service {
   }
 
   get status(): Status {
-    return this.site.statusAt(performance.now());
+    const now = performance.now();
+    const status = this.site.statusAt(now);
+    if (status.status === 'serving' || now - this.#fullNode.at > FULL_NODE_MS) return status;
+    return { ...status, reason: `${status.reason} A node is full: ${this.#fullNode.message}` };
   }
 
-  /** Never ends. An error that is not the lattice's, such as a full disk of the archive, ends the process. */
+  /** What is wrong with the archive, or null if it works. Payments go on either way. */
+  get archiveAlarm(): string | null {
+    return this.#archiver.alarm;
+  }
+
+  /** Never ends. An error that is neither the lattice's nor the archive's ends the process. */
   async run(): Promise<void> {
     const every = async (ms: number, turn: () => unknown): Promise<never> => {
       for (;;) await Promise.all([turn(), pause(ms)]);
@@ -88,6 +115,8 @@ export class Service {
     await Promise.all([
       every(TICK_MS, () => this.#tick()),
       every(UPKEEP_EVERY_MS, () => this.#upkeep().catch(this.#failed)),
+      every(UPKEEP_EVERY_MS, () => this.#archiver.catchUp().catch(this.#failed)),
+      every(IMPORT_EVERY_MS, () => this.#importArchive().catch(this.#failed)),
     ]);
   }
 
@@ -118,6 +147,12 @@ export class Service {
 
   hasKey(publicKey: string): boolean {
     return this.#modules.directory.privateKeyOf(publicKey) !== undefined;
+  }
+
+  /** @returns why a recovery after the current head could lose archived entries, or null if it cannot */
+  findRecoveryProblem(): string | null {
+    const { book } = this.site;
+    return book === undefined ? null : this.#archiveImport.findRecoveryProblem(book.state);
   }
 
   /** How many of these witnesses it cannot find. */
@@ -160,6 +195,11 @@ export class Service {
         const reading = await this.#chains.call(effect).catch(this.#failed);
         return this.#step({ type: 'answered', acceptor: effect.acceptor, reading });
       }
+      case 'read-clock': {
+        const report = await this.#modules.nodes.readClock(effect.witness).catch(this.#failed);
+        if (report !== null) this.#step({ type: 'clock', witness: effect.witness, report });
+        return;
+      }
       case 'publish':
         while ((await this.#chains.publish(effect.entry, effect.copies).catch(this.#failed)) === null)
           await pause(TICK_MS);
@@ -167,6 +207,7 @@ export class Service {
       case 'read':
         return this.#read(effect.site);
       case 'advanced':
+        this.#gap = null;
         return void this.events.emit('advanced', effect.entry);
       case 'checkpoint':
         return void (await (this.#archiving = this.#archiving.then(() => this.#archive(effect))));
@@ -195,10 +236,11 @@ export class Service {
     const before = head();
     reads.asked.set(client, performance.now());
     try {
-      const entries = await this.#chains.read(client, site, before + 1, (sequence) => sequence <= head());
-      this.#step({ type: 'read', site, entries });
+      const page = await this.#chains.read(client, site, before + 1, (sequence) => sequence <= head());
+      this.#step({ type: 'read', site, entries: page.entries });
       // The entries before a gap may have gone to the archive.
-      if (entries.some(({ sequence }) => sequence > head() + 1)) await this.#restore(client, site);
+      const state = this.site.books.get(site)?.state;
+      if (state !== undefined && isBehindPage(state, page)) await this.#restore(client, site);
     } catch (error) {
       this.#failed(error);
     }
@@ -212,12 +254,24 @@ export class Service {
     this.#restoring.add(site);
     const book = await this.#chains.restore(client, known).finally(() => this.#restoring.delete(site));
     if (typeof book !== 'number') this.#step({ type: 'checkpoint', book });
-    else if (site === this.site.name) this.#step({ type: 'gap', sequence: book });
+    else if (site === this.site.name) {
+      this.#gap = book;
+      this.#step({ type: 'gap', sequence: book });
+    }
+  }
+
+  /** Only a process that waits for a recovery imports: it has never started, and too few witnesses can vote. */
+  async #importArchive(): Promise<void> {
+    const { book, hasStarted, proposer } = this.site;
+    if (book === undefined || hasStarted || proposer.voters >= quorumOf(book.state.witnesses.length)) return;
+    await this.#archiveImport.publishMissingEntries(book.state, this.#gap);
   }
 
   async #archive({ snapshot, segments }: Checkpoint): Promise<void> {
     const { state } = snapshot;
-    for (const entries of segments) await archive(this.#options.archive, state.site, entries);
+    const copies = quorumOf(state.witnesses.length);
+    while ((await this.#archiver.store(segments, copies).catch(this.#failed)) === null)
+      await pause(UPKEEP_EVERY_MS);
     if (this.hasKey(state.key))
       this.#checkpoint = {
         state,
@@ -239,7 +293,7 @@ export class Service {
     const page = book.entries.filter(({ sequence }) => sequence >= this.#scrubFrom).slice(0, PAGE);
     this.#scrubFrom = page.length < PAGE ? 0 : (page.at(-1)?.sequence ?? 0) + 1;
     if (page.length === 0) return;
-    const { lost, contested } = await this.#chains.scrub(page, book.state.key);
+    const { lost, contested } = await this.#chains.scrub(page, book.state);
     if (contested[0] !== undefined) return this.#step({ type: 'forked', sequence: contested[0].sequence });
     // Meanwhile a checkpoint may have replaced some.
     for (const entry of lost.filter((one) => this.site.book?.entries.includes(one))) {
@@ -262,8 +316,16 @@ export class Service {
   readonly #failed = (error: unknown): null => {
     if (!(error instanceof LatticeError)) throw error;
     this.#trouble = error.message;
+    if (isNodeFull(error)) this.#noteFullNode(error.message);
     return null;
   };
+
+  /** The message has counters. Keeping the first one avoids a new status, and so a log line, for every retry. */
+  #noteFullNode(message: string): void {
+    const at = performance.now();
+    const isKnown = at - this.#fullNode.at <= FULL_NODE_MS;
+    this.#fullNode = { at, message: isKnown ? this.#fullNode.message : message };
+  }
 
   #logChanges(): void {
     const { site, status } = this;
@@ -271,14 +333,18 @@ export class Service {
     const facts = {
       ...status,
       witnesses: site.proposer.reachable,
+      lostRegisters: site.proposer.lost,
       unreachable,
       troubles: [...site.troubles.values()],
     };
-    if (JSON.stringify(facts) === this.#logged) return;
-    this.#logged = JSON.stringify(facts);
+    // The reason for a wrong clock has a number of seconds, which may change all the time.
+    const summary = JSON.stringify({ ...facts, ...(status.status === 'wrong-clock' && { reason: '' }) });
+    if (summary === this.#logged) return;
+    this.#logged = summary;
     const needsOperator =
-      ['incomplete', 'no-key', 'forked'].includes(status.status) || site.troubles.size > 0;
-    const level = needsOperator ? 'error' : status.status === 'paused' ? 'warn' : 'info';
+      ['incomplete', 'wrong-clock', 'no-key', 'forked'].includes(status.status) || site.troubles.size > 0;
+    const isDegraded = status.status === 'paused' || facts.lostRegisters.length > 0;
+    const level = needsOperator ? 'error' : isDegraded ? 'warn' : 'info';
     this.#modules.logger.log(level, 'status changed', { ...facts, lastError: this.#trouble });
     this.#trouble = null;
   }

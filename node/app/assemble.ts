@@ -132,6 +132,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     if (!(await driver.flushed())) return;
     if (loss !== null) removeLoss(config.stateDir);
     await markJoined(config.stateDir);
+    audit.publishRestore(getPublishedAuditEnd());
   };
   const batchWriter: BatchWriter = {
     writeRecords: (batch) =>
@@ -204,10 +205,12 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       storeFailure: () => stateWatch.failure,
     },
   });
+  const getPublishedAuditEnd = (): string | null =>
+    auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value);
   const audit = new AuditLog(join(config.stateDir, AUDIT_FILE), {
     identity,
     logger,
-    published: auditEndIn(core.state.live(auditEndKey(identity.id))[0]?.value),
+    published: getPublishedAuditEnd(),
     // If the node cannot write now, it publishes the end of the log with the next action.
     ends: (last) => void driver.auditEndsWith(last).catch(() => undefined),
     noted: (action) => metrics.observeAudit(action),
@@ -318,7 +321,7 @@ interface AppParts extends Pick<NodeHost, 'logger' | 'settings' | 'server'> {
 }
 
 /** The public API, behind the routes on which the HTTP lung answers members. */
-function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
+function mount({ config, identity, core, incarnation }: OpenState, lungs: Lungs, parts: AppParts): ServedApp {
   const { api, metrics, logger, settings, traces, audit } = parts;
   const { http, duplicateIds, memberKeys } = lungs;
   return createApp(
@@ -361,6 +364,7 @@ function mount({ config, identity, core }: OpenState, lungs: Lungs, parts: AppPa
         return settings.config.api.closedMetrics;
       },
       hostNames: config.http.names,
+      incarnation,
     },
   );
 }

@@ -6,9 +6,15 @@ import { join } from 'node:path';
 import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { idOf, type Transfer } from '../../chaos/lattice/ledger/ops.ts';
-import type { LedgerProcess, Told } from '../../chaos/lattice/ledger/process.ts';
+import { LedgerProcess, type Told } from '../../chaos/lattice/ledger/process.ts';
 import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
-import { LatticeClient } from '../../client/index.ts';
+import { LatticeClient, type Json } from '../../client/index.ts';
+
+interface StoredEntry {
+  readonly key: string;
+  readonly sequence: number;
+  readonly value: Json;
+}
 
 const WAIT_MS = 30_000;
 const LONG_MS = 180_000;
@@ -53,16 +59,9 @@ it('answers bad input with a problem, and changes nothing', async () => {
     expect(got.get('Content-Type')).toContain('application/problem+json');
     return status;
   };
-  const changes = [
+  const malformed = [
     ...[0, -1, 1.5, '1', 2 ** 53, null].map((amount) => ({ amount })),
-    ...[
-      'north.rent',
-      'north.1.a',
-      `${good.id}/b`,
-      transferAt(south, 1).id,
-      idOf('north', Date.now() + 600_000, 0),
-    ].map((id) => ({ id })),
-    ...['bia', 'nobody', 'constructor'].map((to) => ({ to })),
+    ...['north.rent', 'north.1.a', `${good.id}/b`].map((id) => ({ id })),
     { memo: 'x' },
   ].map((change) => ({ ...good, ...change }));
   for (const body of [
@@ -70,8 +69,9 @@ it('answers bad input with a problem, and changes nothing', async () => {
     '{',
     '[]',
     Array(1_001).fill(good),
-    ...changes,
-    ...changes.map((bad) => [good, bad]),
+    ...malformed,
+    ...malformed.map((bad) => [good, bad]),
+    ...createInvalidTransfers(),
   ])
     expect([body, await post(body)]).toEqual([body, 400]);
   const order = {
@@ -113,9 +113,13 @@ it(
     const refused = await pay(south, { ...transferAt(south, 301), from: 'ana', to: 'bia' });
     const check = (text: string) => ledger.run(['receipt', '-'], text);
     const time = new Date(paid.finalMs ?? 0).toISOString();
+    expect(JSON.parse(await north.ask(`/transfers/${rent.id}`))).toMatchObject({
+      accepted_at: time,
+      final_at: time,
+    });
     expect(await check(JSON.stringify(paid))).toEqual({
       exitCode: 0,
-      output: expect.stringMatching(`paid 700 .*\nfinal as of ${time}.*\nledger [0-9a-f]{64}`),
+      output: expect.stringMatching(`paid 700 .*\naccepted at ${time}.*\nledger [0-9a-f]{64}`),
     });
     expect(await check(JSON.stringify(refused))).toEqual({
       exitCode: 0,
@@ -130,11 +134,51 @@ it(
       JSON.stringify({ ...refused, outcome: 'settled', reason: 'no-funds' }),
     ])
       expect((await check(forged)).exitCode).toBe(1);
-    expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({ balance: 300 });
+    expect(JSON.parse(await north.ask('/accounts/ana'))).toMatchObject({
+      balance: 300,
+      age_ms: expect.any(Number),
+    });
     expect(await north2.ask('/metrics')).toContain('aethel_ledger_transfers_total{outcome="settled"} 1');
   },
   LONG_MS,
 );
+
+it.each([45_000, -25_000])(
+  'responds with 503 at a process whose clock is off by %d ms, except for an id that has its outcome',
+  async (errorMs) => {
+    const rent = transferAt(north, 1, 40_000);
+    const paid = await pay(north, rent);
+    const shift = `data:text/javascript,const { now } = Date; Date.now = () => now() + ${errorMs};`;
+    const wrong = new LedgerProcess({ ...north2.options, args: ['--import', shift, ...north2.options.args] });
+    await north2.kill();
+    await wrong.start();
+    try {
+      await until(async () => /"wrong-clock"|"serving"/.test(await wrong.ask('/health')));
+      expect(await wrong.ask('/transfers', transferAt(north, 1, 40_000))).toMatch(/wrong-clock.*503/);
+      expect(await pay(wrong, rent)).toEqual(paid);
+      expect((await pay(wrong, { ...rent, to: 'nobody' })).outcome).toBe('id-reused');
+    } finally {
+      await wrong.kill();
+      await restart(north2);
+    }
+  },
+  LONG_MS,
+);
+
+it('refuses only the invalid transfers of a batch', async () => {
+  const invalid = createInvalidTransfers();
+  const response = await north.ask(
+    `/transfers?wait_ms=${WAIT_MS}`,
+    [...invalid, transferAt(north, 1)],
+    WAIT_MS,
+  );
+  expect(JSON.parse(response)).toMatchObject({
+    transfers: [
+      ...invalid.map(({ id }) => ({ id, outcome: 'invalid', detail: expect.stringContaining(id) })),
+      { outcome: 'settled' },
+    ],
+  });
+});
 
 it(
   'settles a batch of a thousand with the longest ids',
@@ -188,13 +232,12 @@ it(
   async () => {
     for (let i = 0; i < 3; i += 1) await pay(north, transferAt(north, 1));
     await until(async () => (await keysOf('checkpoint')).length > 0);
-    const [first = '', second = ''] = (await keysOf('entry')).slice(-3);
-    const values = await Promise.all([first, second].map(async (key) => (await lattice.get(key))?.value));
-    await lattice.delete(first, { w: 'all' });
-    await lattice.put(second, 'oops', { w: 'all' });
+    const [first, second] = (await listEntries()).slice(-3) as [StoredEntry, StoredEntry];
+    await lattice.delete(first.key, { w: 'all' });
+    await lattice.put(second.key, 'oops', { w: 'all' });
     await until(async () => {
-      const now = await Promise.all([first, second].map(async (key) => (await lattice.get(key))?.value));
-      return JSON.stringify(now) === JSON.stringify(values);
+      const stored = JSON.stringify(await listEntries());
+      return [first, second].every(({ value }) => stored.includes(JSON.stringify(value)));
     });
     await lattice.deletePrefix(`${await prefixOf()}checkpoint/`, { w: 'all' });
     await until(async () => (await keysOf('checkpoint')).length > 0);
@@ -206,16 +249,15 @@ it(
   'does not start without an entry, says which, and writes nothing into the gap',
   async () => {
     await Promise.all([north.kill(), north2.kill()]);
-    const key = (await keysOf('entry')).at(-2) ?? '';
-    const value = (await lattice.get(key))?.value ?? null;
+    const { key, sequence, value } = (await listEntries()).at(-2) as StoredEntry;
     await lattice.delete(key, { w: 'all' });
     await north.start();
     await until(async () => (await north.ask('/health')).includes('"incomplete"'));
     expect(await north.ask('/transfers', transferAt(north, 1))).toMatch(
-      new RegExp(`503.*Entry ${Number(key.slice(-12))} of north is missing`),
+      new RegExp(`503.*Entry ${sequence} of north is missing`),
     );
     expect(await lattice.get(key)).toBeNull();
-    await lattice.put(key, value);
+    await lattice.put(`${await prefixOf()}entry/${String(sequence).padStart(12, '0')}`, value);
     await north.untilServing();
     await restart(north2);
   },
@@ -316,7 +358,7 @@ it(
       (await pay(north, old)).outcome === 'archived'
     );
     await until(isForgotten, 2 * WAIT_MS);
-    await until(async () => !(await keysOf('entry')).some((key) => key.endsWith('/000000000001')));
+    await until(async () => !(await listEntries()).some(({ sequence }) => sequence === 1));
     await restart(north);
     expect((await pay(north, old)).outcome).toBe('archived');
     const sources = await ledger.export();
@@ -383,6 +425,15 @@ function transferAt({ site }: LedgerProcess, amount: number, leftMs = 20_000): T
   return { id: idOf(site, Date.now() + leftMs, (ids += 1)), from: 'bia', to: 'ana', amount };
 }
 
+function createInvalidTransfers(): readonly Transfer[] {
+  const changes = [
+    { id: transferAt(south, 1).id },
+    { id: idOf('north', Date.now() + 600_000, 0) },
+    ...['bia', 'nobody', 'constructor'].map((to) => ({ to })),
+  ];
+  return changes.map((change) => ({ ...transferAt(north, 1), ...change }));
+}
+
 async function pay(at: LedgerProcess, transfer: Transfer): Promise<Told> {
   return (await at.pay([transfer], WAIT_MS))[0] ?? { outcome: 'pending' };
 }
@@ -414,6 +465,16 @@ function urlOf(node: number): string {
 
 async function prefixOf(): Promise<string> {
   return `ledger/north/${/"ledger":"(\w{16})/.exec(await south.ask('/sites'))?.[1]}/`;
+}
+
+/** The entries in the north's ring, oldest first. */
+async function listEntries(): Promise<readonly StoredEntry[]> {
+  const entries = new Map<number, StoredEntry>();
+  for await (const { key, value } of lattice.list({ prefix: `${await prefixOf()}ring/` })) {
+    const sequence = Number(/"sequence":(\d+)/.exec(String(Reflect.get(Object(value), 'header')))?.[1]);
+    if (sequence > 0) entries.set(sequence, { key, sequence, value });
+  }
+  return [...entries.values()].sort((a, b) => a.sequence - b.sequence);
 }
 
 async function keysOf(folder: string): Promise<readonly string[]> {

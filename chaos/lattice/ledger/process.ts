@@ -34,13 +34,20 @@ const Report = z.object({
 });
 export type Report = z.infer<typeof Report>;
 
-const final = { final_at: z.string(), receipt: z.looseObject({ payload: z.string() }) };
+/** Release 2.0 has only `final_at`. */
+const final = {
+  accepted_at: z.string().optional(),
+  final_at: z.string(),
+  receipt: z.looseObject({ payload: z.string() }),
+};
 const Answers = z.object({
   transfers: z.array(
     z.union([
       z.object({ outcome: z.literal('settled'), ...final }),
       z.object({ reason: z.enum(['no-funds', 'funds-unreachable', 'expired']), ...final }),
       z.object({ outcome: z.enum(['pending', 'id-reused', 'archived']) }),
+      // Another process may have taken an earlier try, so a payer of the lab repeats a transfer that one finds invalid.
+      z.object({ outcome: z.literal('invalid').transform(() => 'pending' as const) }),
     ]),
   ),
 });
@@ -157,12 +164,12 @@ export class LedgerProcess {
     ).data;
     return (answer?.transfers ?? body.map(() => ({ outcome: 'pending' }) as const)).map((one) => {
       if (!('receipt' in one)) return one;
-      const { receipt, final_at: finalAt } = one;
+      const { receipt, accepted_at: acceptedAt = one.final_at } = one;
       return {
         outcome: 'reason' in one ? one.reason : one.outcome,
         entry: Number(Reflect.get(Object(jsonOrText(receipt.payload)), 'sequence')),
         hash: hash('sha256', receipt.payload).slice(0, 8),
-        finalMs: Date.parse(finalAt),
+        finalMs: Date.parse(acceptedAt),
         receipt,
       };
     });

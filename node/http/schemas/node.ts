@@ -1,6 +1,14 @@
 /** What a node says about itself and the members it knows. */
 import * as z from 'zod';
-import { Digest, EpochMs, ForcedModeSchema, LinkStateSchema, PeerId, SyncModeSchema } from './fields.ts';
+import {
+  Digest,
+  EpochMs,
+  ForcedModeSchema,
+  LinkStateSchema,
+  PeerId,
+  SyncModeSchema,
+  Incarnation,
+} from './fields.ts';
 
 /** How many absent members a status lists; `absent_count` has the total. */
 export const ABSENT_TOLD_MAX = 64;
@@ -89,7 +97,13 @@ const MembersResponse = z
       .describe('Members met before and not heard now, by this node or by those that watch them.'),
     absent: z
       .array(AbsentMember)
-      .describe(`The absent members, longest silent first, at most ${ABSENT_TOLD_MAX} of them.`),
+      .describe(
+        `The absent members, longest silent first, at most ${ABSENT_TOLD_MAX} without \`members=all\`.`,
+      ),
+    counting: z
+      .array(PeerId)
+      .optional()
+      .describe('With `members=all`: the other members that count for `w=`.'),
   })
   .describe('The members that a write with `w=` counts.');
 
@@ -180,6 +194,10 @@ export const IdentityResponse = z.object({
   success: z.literal(true),
   peer_id: PeerId,
   listen_addrs: z.array(z.string()).describe('Addresses on which P2P listens.'),
+  incarnation: Incarnation,
+  time: EpochMs.optional().describe(
+    'The node’s clock, in milliseconds since the Unix epoch. Absent in release 2.0.',
+  ),
 });
 export type IdentityResponse = z.infer<typeof IdentityResponse>;
 
