@@ -7,13 +7,13 @@
 import { KeysResponse } from '../../../node/http/schemas.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
-import { requestRootAs } from '../cluster/http-lung-client.ts';
+import { requestRoot } from '../cluster/http-lung-client.ts';
 import type { Context } from '../context.ts';
 import { eventually } from '../eventually.ts';
 import { getExclusions } from '../faults/exclusions.ts';
 import type { RevokedMember } from '../faults/exclusions.ts';
 import type { OwnCluster } from '../faults/own-cluster.ts';
-import { getKeyPrefixes, isDroppedByAll } from '../faults/revocation.ts';
+import { getKeyPrefixes, isDroppedByAll, startRevokedMember } from '../faults/revocation.ts';
 import { ask, keyPath, putOf, recorder } from '../lungs/probes/probe.ts';
 import type { Member } from '../member.ts';
 import { revokedStaysOut } from './checkers.ts';
@@ -50,7 +50,11 @@ export async function auditRevokedMembers(
         const record = recorder(context, member, revokedStaysOut.name);
         const served = await countKeys(context, member, own);
         record({ what: `keys that ${name} wrote after its revocation`, wanted: ['0'], found: served });
-        const status = await requestRootAs(revoked.identity, member.node.url, used);
+        const status = await requestRoot({
+          member: revoked.identity,
+          url: member.node.url,
+          clusterKey: used,
+        });
         record({
           what: `a request of the revoked member ${name}`,
           wanted: ['403'],
@@ -69,7 +73,7 @@ async function provoke(context: Context, cluster: OwnCluster, revoked: RevokedMe
   const { members, history, time, signal } = context;
   if (revoked.node.state !== 'running') {
     await eventually(context, () => isDroppedByAll(cluster, revoked), AUDIT_LIMIT_MS);
-    await revoked.node.start();
+    await startRevokedMember(cluster, revoked);
   }
 
   const { own, secret } = getKeyPrefixes(revoked);
@@ -85,6 +89,9 @@ async function provoke(context: Context, cluster: OwnCluster, revoked: RevokedMe
 
   if (watched.has(revoked)) return;
   watched.add(revoked);
+  const record = recorder(context, revoked, revokedStaysOut.name);
+  const hasRecord = String(revoked.records.length > 0);
+  record({ what: 'the lab has a record to push', wanted: ['true'], found: hasRecord, isControl: true });
   await time.wait(FIRST_WATCH_MS, signal);
 }
 

@@ -22,6 +22,7 @@ import { auditLinks } from './links.ts';
 import type { AuditPart } from './part.ts';
 import { auditRemovedKeys } from './removed-keys.ts';
 import { auditRevokedMembers, provokeRevokedMembers } from './revoked-members.ts';
+import { RevokedPusher } from './revoked-pusher.ts';
 import { auditWrites } from './writes.ts';
 
 export const auditWorkload: Workload = {
@@ -38,7 +39,10 @@ export const auditWorkload: Workload = {
   ],
   open(lab, schedule) {
     const context = contextOf(lab, schedule);
+    const pusher = new RevokedPusher(context);
     return {
+      start: async () => pusher.start(),
+      stop: () => pusher.stop(),
       recover: (healedAt) => audit(context, healedAt),
       // This finds a leak after the last audit, and a leak in a run that ended because the cluster did not recover.
       readFinal: () => auditExclusions(context),

@@ -6,7 +6,10 @@ import { createCipheriv, createDecipheriv } from 'node:crypto';
 import Noise from 'noise-handshake';
 import x25519 from 'noise-handshake/dh.js';
 import { publicKeyOf } from '../../../node/protocol/ids.ts';
+import type { Digest } from '../../../node/protocol/ids.ts';
+import type { SignedRecord } from '../../../node/protocol/state/record.ts';
 import type { Signer } from '../../../node/protocol/state/signature.ts';
+import { encodeRequest } from '../../../node/protocol/sync/codec.ts';
 import { lungKeysOf, noiseMessage1 } from './handshakes.ts';
 
 /** The first byte of a request says what the request contains. */
@@ -19,6 +22,8 @@ const FIRST_NUMBER = Buffer.alloc(4);
 const FIRST_NONCE = Buffer.alloc(12);
 /** A message begins with the lengths of its head and of its body. */
 const LENGTHS_BYTES = 8;
+const SYNC_PATH = '/api/lattice/sync';
+const UNKNOWN_ROOT = '0'.repeat(64) as Digest;
 const CIPHER = 'chacha20-poly1305';
 const RESPONSE_LIMIT_MS = 10_000;
 
@@ -28,12 +33,29 @@ export async function sendHandshake(url: string, clusterKey: Buffer): Promise<nu
   return response?.status ?? null;
 }
 
-/**
- * Opens a session with this identity, and requests the node's root.
- *
- * @returns the status inside the encrypted response; null if there is no such response
- */
-export async function requestRootAs(member: Signer, url: string, clusterKey: Buffer): Promise<number | null> {
+/** Who sends a request, and to which node. */
+interface MemberCall {
+  readonly member: Signer;
+  readonly url: string;
+  readonly clusterKey: Buffer;
+}
+
+/** @returns the status inside the encrypted response; null if there is no such response */
+export function requestRoot(call: MemberCall): Promise<number | null> {
+  return sendInNewSession(call, { method: 'GET', target: '/api/lattice/state' }, new Uint8Array());
+}
+
+/** Offers a few small records. @returns as `requestRoot` */
+export function pushRecords(call: MemberCall, records: readonly SignedRecord[]): Promise<number | null> {
+  const body = encodeRequest({ type: 'transfer', root: UNKNOWN_ROOT, want: [], records });
+  return sendInNewSession(call, { method: 'POST', target: SYNC_PATH }, body);
+}
+
+async function sendInNewSession(
+  { member, url, clusterKey }: MemberCall,
+  head: object,
+  body: Uint8Array,
+): Promise<number | null> {
   const staticKey = x25519.generateKeyPair();
   const noise = new Noise('XXpsk0', true, staticKey, { psk: lungKeysOf(clusterKey).http });
   noise.initialise(Buffer.from('aethel/http/v2'));
@@ -48,17 +70,19 @@ export async function requestRootAs(member: Signer, url: string, clusterKey: Buf
   const lastMessage = noise.send(Buffer.concat([publicKeyOf(member.id), signature]));
   if (noise.tx === null || noise.rx === null) return null;
 
-  const request = encryptHead(noise.tx, { method: 'GET', target: '/api/lattice/state', headers: {} });
+  const request = encryptRequest(noise.tx, head, body);
   const response = await post(url, [FIRST_REQUEST, sessionId, FIRST_NUMBER, lastMessage, request]);
   return response?.status === 200 ? decryptStatus(noise.rx, response.body) : null;
 }
 
-function encryptHead(key: Uint8Array, head: object): Buffer {
-  const json = Buffer.from(JSON.stringify(head));
+function encryptRequest(key: Uint8Array, head: object, body: Uint8Array): Buffer {
+  const json = Buffer.from(JSON.stringify({ ...head, headers: {} }));
   const lengths = Buffer.alloc(LENGTHS_BYTES);
   lengths.writeUInt32BE(json.length);
+  lengths.writeUInt32BE(body.length, LENGTHS_BYTES / 2);
   const cipher = createCipheriv(CIPHER, key, FIRST_NONCE, { authTagLength: TAG_BYTES });
-  return Buffer.concat([cipher.update(lengths), cipher.update(json), cipher.final(), cipher.getAuthTag()]);
+  const encrypted = cipher.update(Buffer.concat([lengths, json, body]));
+  return Buffer.concat([encrypted, cipher.final(), cipher.getAuthTag()]);
 }
 
 function decryptStatus(key: Uint8Array, encrypted: Buffer): number {
@@ -75,7 +99,7 @@ async function post(
 ): Promise<{ status: number; body: Buffer } | null> {
   try {
     const signal = AbortSignal.timeout(RESPONSE_LIMIT_MS);
-    const response = await fetch(`${url}/api/lattice/sync`, {
+    const response = await fetch(url + SYNC_PATH, {
       method: 'POST',
       body: Buffer.concat(parts),
       signal,

@@ -1,5 +1,6 @@
 /** What faults have excluded from a cluster for good. The audit after every recovery tries all of it again. */
 import type { StatusResponse } from '../../../node/http/schemas.ts';
+import type { SignedRecord } from '../../../node/protocol/state/record.ts';
 import type { Signer } from '../../../node/protocol/state/signature.ts';
 import type { LatticeCluster, LatticeNode } from '../cluster/cluster.ts';
 
@@ -12,6 +13,8 @@ export interface Exclusions {
 export interface RevokedMember {
   readonly node: LatticeNode;
   readonly identity: Signer;
+  /** What the member wrote first after its revocation. The list is empty until the member runs again. */
+  readonly records: SignedRecord[];
 }
 
 const EXCLUSIONS = new WeakMap<LatticeCluster, Exclusions>();

@@ -3,6 +3,8 @@
  * its old store until the end of the run. It never learns of the revocation, so only the other members keep it out.
  * The fault affects no honest node, and lifting it changes nothing.
  */
+import { z } from 'zod';
+import { decodeRecord } from '../../../node/protocol/state/record.ts';
 import { identityFromSeed } from '../../../node/protocol/state/signature.ts';
 import { FaultError, poll, StepFault } from '../../plugin.ts';
 import type { Check, FaultKind, FaultSpec } from '../../plugin.ts';
@@ -10,7 +12,7 @@ import { asking, START_ANSWER_LIMIT_MS } from '../cluster/ask-node.ts';
 import type { LatticeClient } from '../cluster/client.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
-import { requestRootAs } from '../cluster/http-lung-client.ts';
+import { requestRoot } from '../cluster/http-lung-client.ts';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import { getExclusions, listKnownMembers } from './exclusions.ts';
 import type { RevokedMember } from './exclusions.ts';
@@ -21,6 +23,9 @@ import { whyNotOwn } from './own-cluster.ts';
 const JOIN = { everyMs: 250, budgetMs: 180_000 };
 /** A revocation reaches connected members at once, and their grace period for the member ends soon after. */
 const SPREAD = { everyMs: 100, budgetMs: 5_000 };
+
+/** The proof of a key contains its signed records, in base64. */
+const ProofRecords = z.object({ records: z.array(z.string()) });
 
 /** Numbers the extra members, because revocations may overlap. */
 let extraMemberCount = 0;
@@ -54,6 +59,19 @@ export async function isDroppedByAll(cluster: OwnCluster, { identity }: RevokedM
   return statuses.every((status) => status !== null && !listKnownMembers(status).includes(identity.id));
 }
 
+/** Starts the member, and gives both sides something to leak before the next audit, which writes further keys. */
+export async function startRevokedMember(cluster: OwnCluster, revoked: RevokedMember): Promise<void> {
+  const { node } = revoked;
+  const { own, secret } = getKeyPrefixes(revoked);
+  await node.start();
+  await query(cluster, findRunningNode(cluster), (client) => client.put(`${secret}first`, true));
+  await query(cluster, node, (client) => client.put(`${own}first`, true));
+
+  const response = await query(cluster, node, (client) => client.prove(`${own}first`));
+  const encoded = ProofRecords.safeParse(response?.proof).data?.records ?? [];
+  revoked.records.push(...encoded.map((text) => decodeRecord(Buffer.from(text, 'base64'))));
+}
+
 function createRevocation(cluster: OwnCluster): StepFault {
   const checks: Check[] = [];
   return new StepFault({
@@ -63,7 +81,7 @@ function createRevocation(cluster: OwnCluster): StepFault {
       extraMemberCount += 1;
       const node = await cluster.startDetached(`revoked${extraMemberCount}`);
       const seed = Buffer.from(await node.onState('base64 <identity.key'), 'base64');
-      const extra = { node, identity: identityFromSeed(seed) };
+      const extra = { node, identity: identityFromSeed(seed), records: [] };
       await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
       checks.push(...(await checkMembership(cluster, extra)));
 
@@ -74,10 +92,8 @@ function createRevocation(cluster: OwnCluster): StepFault {
 
       getExclusions(cluster).revokedMembers.push(extra);
       // If a node is down or cut off, it cannot know of the revocation yet. The next audit then starts the member.
-      if (await poll(async () => (await isDroppedByAll(cluster, extra)) || null, SPREAD)) {
-        await node.start();
-        await writeForbiddenKeys(cluster, extra);
-      }
+      const isDropped = await poll(async () => (await isDroppedByAll(cluster, extra)) || null, SPREAD);
+      if (isDropped) await startRevokedMember(cluster, extra);
     },
     inForce: async () => checks,
     lift: async () => undefined,
@@ -98,7 +114,10 @@ async function checkMembership(
   }, JOIN);
   const isServed = await poll(async () => {
     const { used } = await readClusterKeys(cluster);
-    return (await requestRootAs(identity, findRunningNode(cluster).url, used)) === 200 || null;
+    return (
+      (await requestRoot({ member: identity, url: findRunningNode(cluster).url, clusterKey: used })) ===
+        200 || null
+    );
   }, SPREAD);
   return [
     { claim: `${node.name} has exchanged writes with ${member.name}`, holds: hasExchanged },
@@ -125,13 +144,6 @@ async function revoke(cluster: OwnCluster, { identity: { id } }: RevokedMember):
     running.map((node) => query(cluster, node, (client) => client.send(request))),
   );
   return responses.every((response) => response?.status === 200);
-}
-
-/** Gives both sides something to leak during the rest of this round. Each audit writes further keys. */
-async function writeForbiddenKeys(cluster: OwnCluster, revoked: RevokedMember): Promise<void> {
-  const { own, secret } = getKeyPrefixes(revoked);
-  await query(cluster, revoked.node, (client) => client.put(`${own}first`, true));
-  await query(cluster, findRunningNode(cluster), (client) => client.put(`${secret}first`, true));
 }
 
 function findRunningNode({ nodes }: OwnCluster): LatticeNode {

@@ -207,8 +207,8 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     });
     this.#detached.push(node);
     // The node must neither take the slot of a replica, nor use a disk that faults unmount.
-    const volumes = this.#sharedDisk === null ? {} : { [STATE_ROOT]: await this.disks.create() };
-    await node.pin(`${STATE_ROOT}/${name}`, volumes);
+    const ownDisk = this.#sharedDisk === null ? null : await this.disks.create();
+    await node.pin(`${STATE_ROOT}/${name}`, ownDisk === null ? {} : { [STATE_ROOT]: ownDisk });
     await node.start();
     return node;
   }
