@@ -263,6 +263,7 @@ function heardFrom(node: NodeView, dated: DatedEvent): NodeView {
     case 'member':
     case 'collected':
     case 'caught_up':
+    case 'recovered':
     case 'damaged':
     case 'disputed':
     case 'stamps':

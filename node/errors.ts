@@ -268,6 +268,7 @@ const PROBLEMS = {
   starting: [503, 'The node is starting'],
   'catching-up': [503, 'The node is catching up'],
   healing: [503, 'The node is healing'],
+  recovering: [503, 'The node is recovering'],
   stopping: [503, 'The node is stopping'],
   'storage-failed': [503, 'Storage failed'],
   'too-few-acks': [504, 'Too few acknowledgements'],

@@ -455,7 +455,15 @@ export interface StateSummary {
 
 /** Something that an operator did, for the audit log. */
 export interface OperatorAction {
-  readonly action: 'acknowledge' | 'backup' | 'leave' | 'members' | 'reload' | 'restore' | 'switch';
+  readonly action:
+    | 'accept-loss'
+    | 'acknowledge'
+    | 'backup'
+    | 'leave'
+    | 'members'
+    | 'reload'
+    | 'restore'
+    | 'switch';
   /** the name of the token, or what stood in for one */
   readonly by: string;
   /** the client's address; null: it was done on the machine */

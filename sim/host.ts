@@ -11,6 +11,8 @@ import type {
   Loss,
   Now,
   Precondition,
+  RecoveryPlan,
+  StartConditions,
   TimerName,
   WriteEntry,
   WriteOutcome,
@@ -23,7 +25,7 @@ import type { MemberVerdict } from '../node/protocol/members/certificate.ts';
 import type { ShutdownState } from '../node/protocol/members/shutdown.ts';
 import type { ReadView } from '../node/protocol/read-view.ts';
 import { keptForm } from '../node/protocol/state/kept-record.ts';
-import type { VerifiedRecord } from '../node/protocol/state/record.ts';
+import { verifyRecord, type VerifiedRecord } from '../node/protocol/state/record.ts';
 import { identityFromSeed, type SigningIdentity } from '../node/protocol/state/signature.ts';
 import type { SharedRecords } from './shared-records.ts';
 import type { Batches } from './batches.ts';
@@ -147,6 +149,8 @@ export class Host implements ExchangeMachine, HttpMachine {
   #writes = new Map<number, (outcome: WriteOutcome) => void>();
   #stalled: (() => void)[] | null = null;
   #next = 1;
+  /** the unfinished recovery, which a real node keeps in a file */
+  #recovery: RecoveryPlan | null = null;
 
   constructor(modules: HostModules, options: HostOptions) {
     this.#modules = modules;
@@ -212,14 +216,14 @@ export class Host implements ExchangeMachine, HttpMachine {
     return EPOCH_MS + Math.floor(this.#modules.world.now * this.#rate) + this.clockOffsetMs;
   }
 
-  start(loss: Loss | null = null): void {
+  start(loss: Loss | null = null, conditions: Omit<StartConditions, 'loss' | 'recovery'> = {}): void {
     this.#life += 1;
     this.#isUp = true;
     this.#core = this.#newCore();
     const { records, meta } = this.disk.image;
     const kept = [...records].map(([serial, record]) => ({ serial, bytes: keptForm(record) }));
     this.#core.load(meta, kept, this.wallMs());
-    this.step({ type: 'start', loss });
+    this.step({ type: 'start', loss, recovery: this.#recovery, ...conditions });
     this.step({ type: 'lung', lung: 'http', state: 'up', reason: 'simulated' });
     this.step({ type: 'lung', lung: 'p2p', state: 'up', reason: 'simulated' });
     for (const number of this.#modules.topology.http[this.number] ?? []) {
@@ -286,6 +290,25 @@ export class Host implements ExchangeMachine, HttpMachine {
   /** Puts a backup in place of a stopped host's disk. */
   restore(backup: DiskImage): void {
     this.disk.restore(backup);
+  }
+
+  /** Kills the host and starts it with an empty store. The copy of its member list survives by default. */
+  restartWithoutStore({ keepsMemberFile } = { keepsMemberFile: true }): void {
+    const saved = keepsMemberFile ? this.#core.getMemberSnapshot() : null;
+    this.kill();
+    this.restore({ records: new Map(), meta: null });
+    this.#recovery = { formerMembers: saved?.counting ?? [], isMemberListCurrent: saved !== null };
+
+    const savedCertificates = saved?.certificates.flatMap((record) => verifyRecord(record) ?? []) ?? [];
+    this.start({ atMs: this.wallMs(), members: saved?.heard ?? null }, { savedCertificates });
+  }
+
+  /** Kills the host and starts it from a copy of its whole state directory. */
+  restartFromCopy(backup: DiskImage): void {
+    this.kill();
+    this.restore(backup);
+    this.#recovery = { formerMembers: [], isMemberListCurrent: false };
+    this.start();
   }
 
   /** SIGSTOP, then SIGCONT after `ms`. The host then handles everything that arrived in the meantime. */
@@ -437,6 +460,7 @@ export class Host implements ExchangeMachine, HttpMachine {
   #note(event: LatticeEvent): void {
     const { events } = this.counters;
     events.set(event.type, (events.get(event.type) ?? 0) + 1);
+    if (event.type === 'recovered') this.#recovery = null;
     if (event.type === 'reconciliation') {
       this.counters.sessions += 1;
       this.counters.roundTrips += event.roundTrips;

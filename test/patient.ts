@@ -85,6 +85,7 @@ export const PATIENT = [
   'test/node/other-format.test.ts',
   'test/node/power-loss.test.ts',
   'test/node/proxied.test.ts',
+  'test/node/recovery.test.ts',
   'test/node/salvage.test.ts',
   'test/node/scaled.test.ts',
   'test/node/seed-gone.test.ts',

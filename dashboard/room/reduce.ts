@@ -154,6 +154,7 @@ function noted(room: RoomView, node: string, at: number, event: LatticeEvent): R
     case 'member':
     case 'collected':
     case 'caught_up':
+    case 'recovered':
     case 'damaged':
     case 'disputed':
     case 'stamps':

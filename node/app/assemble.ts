@@ -42,7 +42,8 @@ import { Leaving } from '../runtime/leaving.ts';
 import { Lifecycle } from '../runtime/lifecycle.ts';
 import { VERIFICATION_DEFAULTS } from '../runtime/verification.ts';
 import { VERIFYING_DEFAULTS, VerifyingThreads } from '../signing/verifying-threads.ts';
-import { markJoined, removeLoss } from '../storage/state-directory.ts';
+import { MemberFile } from '../storage/member-file.ts';
+import { endRecovery, markJoined, removeLoss } from '../storage/state-directory.ts';
 
 /**
  * Time in which a stopping node may finish acknowledged work, in ms. The contract allows five seconds for the whole
@@ -91,7 +92,18 @@ export async function assembleNode(config: Config, host: NodeHost): Promise<Asse
 /** Parts that need each other receive functions. These run only after all parts exist. */
 function connect(state: OpenState, host: NodeHost, traces: Traces | null): AssembledNode {
   const { logger, server, settings, end } = host;
-  const { config, identity, storage, stateWatch, core, reserve, loss, isJoining } = state;
+  const {
+    config,
+    identity,
+    storage,
+    stateWatch,
+    core,
+    reserve,
+    loss,
+    isJoining,
+    recovery,
+    savedCertificates,
+  } = state;
   const options = runtimeOptionsOf(config, logger);
   const failpoint = config.test.failpoints ? armFailpoints(config.stateDir, logger) : undefined;
   const metrics = new NodeMetrics({
@@ -108,6 +120,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     httpPort: () => server.port,
     listMembers: () => knownMembers(core, lungs),
     isOutsider: (peer) => core.isOutsider(peer),
+    hasMemberList: () => core.hasMemberList,
     onWanted: (peer) => wanted(peer),
     p2pRestarted: (error) => lifecycle.p2pRestarted(error),
   });
@@ -123,6 +136,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     events.publish(event);
     incidents.observe(event);
     if (event.type === 'caught_up') endCatchUp().catch((error: unknown) => crash(logger, error));
+    if (event.type === 'recovered') finishRecovery().catch((error: unknown) => crash(logger, error));
     // If HTTP reaches the peer again, P2P may work again too.
     if (event.type === 'peer' && event.lung === 'http' && event.to === 'alive')
       p2p?.current.healed(event.peer);
@@ -131,12 +145,22 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   const endCatchUp = async (): Promise<void> => {
     if (!(await driver.flushed())) return;
     if (loss !== null) removeLoss(config.stateDir);
+    await memberFile.save();
     await markJoined(config.stateDir);
     audit.publishRestore(getPublishedAuditEnd());
   };
+  const finishRecovery = async (): Promise<void> => {
+    if (!(await driver.flushed())) return;
+    await memberFile.save();
+    endRecovery(config.stateDir);
+  };
+  const memberFile = new MemberFile(core, config.stateDir);
   const batchWriter: BatchWriter = {
-    writeRecords: (batch) =>
-      stateWatch.failure === null ? storage.writeRecords(batch) : Promise.reject(stateWatch.failure),
+    writeRecords: async (batch) => {
+      if (stateWatch.failure !== null) throw stateWatch.failure;
+      // A revocation is confirmed only when it would also survive the loss of the store.
+      await Promise.all([storage.writeRecords(batch), memberFile.save()]);
+    },
   };
   const driver = new Driver(
     {
@@ -217,7 +241,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   });
   const parts = { driver, leaving, lungs, settings, verifier, logger, audit, traces, discovery };
   const lostProtections = watchProtections(config.stateDir, settings, logger);
-  const checks = checksOf({ ...state, ...parts, incidents, addresses, lostProtections });
+  const checks = checksOf({ ...state, ...parts, incidents, addresses, memberFile, lostProtections });
   const conditions: ConditionWatch = new ConditionWatch({ clock, logger }, checks);
   const app = mount(state, lungs, {
     api: meteredApi(api, metrics, traces),
@@ -252,6 +276,8 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       lookups,
       loss,
       isJoining,
+      recovery,
+      savedCertificates,
       reachable: () => core.members().reachable,
       watches: [stateWatch, conditions, addresses, ...secretWatches],
       discovery,
@@ -265,7 +291,13 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   );
   return {
     peerId: identity.id,
-    start: () => lifecycle.start(),
+    start: async () => {
+      const starting = lifecycle.start();
+      if (state.isRecoveryOverridden)
+        audit.append({ action: 'accept-loss', by: 'the file accept-loss', from: null, detail: {} });
+      // The core has now read the member list. A store of an earlier version has no copy of that list yet.
+      await Promise.all([starting, memberFile.save()]);
+    },
     stop: async () => {
       // First, so that members still learn where the log ends. Later actions must not delay the stop.
       await audit.flush();

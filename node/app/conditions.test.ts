@@ -39,6 +39,12 @@ const CAUSES: Readonly<Record<string, (parts: Parts) => unknown>> = {
   clock: ({ core }) => set(core.clock(), { isSane: false }),
   lungs: ({ core }) => set(core.mode(), { mode: 'NONE' }),
   catching_up: ({ core }) => set(core, { initialSync: 'running' }),
+  recovering: ({ core }) => set(core, { countsForQuorum: false }),
+  member_list: ({ core }) =>
+    set(core, {
+      getRecoveryReport: () => ({ stage: 'member_list', received: 0, needed: 1, awaited: [PEER] }),
+    }),
+  member_file: failing('memberFile'),
   memory_quota: ({ core }) => set(core.usage().memory, { bytes: 99 }),
   store_quota: ({ core }) => set(core.usage().store, { bytes: 99 }),
   disk: ({ reserve }) => set(reserve, { isNearlyFull: true }),
@@ -238,6 +244,8 @@ function healthy(clock: HandClock) {
       retirement: null,
       damagedValues: { lost: 0, unreachable: 0 },
       initialSync: 'done',
+      countsForQuorum: true,
+      getRecoveryReport: always(null),
       state: { root: always('root') },
       members: always({ isMember: true, counted: 2, reachable: 2, majority: 2, suspects: [] }),
       peers: always([{ id: PEER, root: 'root', stableSerial: 1, p2p: alive, http: alive }] as const),
@@ -263,5 +271,6 @@ function healthy(clock: HandClock) {
     traces: {},
     discovery: {},
     addresses: {},
+    memberFile: {},
   };
 }

@@ -36,6 +36,7 @@ export interface CheckedParts extends OpenState {
   };
   readonly incidents: Incidents;
   readonly addresses: Fallible;
+  readonly memberFile: Fallible;
   readonly verifier: Fallible;
   readonly logger: Fallible;
   readonly audit: Fallible;
@@ -59,7 +60,13 @@ const RENEW = 'Renew it and replace the file; no restart is needed. `aethel tls 
 /** All health checks: first those that block readiness, then the warnings. */
 export function checksOf(parts: CheckedParts): readonly Check[] {
   const blocking = reasonsOf(parts).map((check): Check => ({ ...check, blocksReadiness: true }));
-  return [...blocking, ...warningsOf(parts), ...suspensionsOf(parts), ...refusalsOf(parts)];
+  return [
+    ...blocking,
+    ...createRecoveryChecks(parts),
+    ...warningsOf(parts),
+    ...suspensionsOf(parts),
+    ...refusalsOf(parts),
+  ];
 }
 
 /** Why a node is not ready: clients are better off at another one. */
@@ -121,6 +128,55 @@ function reasonsOf({ config, core, driver, loss, leaving, stateWatch }: CheckedP
         !core.isHealing &&
         'catching up: members may have records that this node lacks',
       remedy: 'Wait, or start the other members. If they are gone for good: aethel member forget ID.',
+    },
+  ];
+}
+
+/** The rule for a node that has lost records. Such a node serves reads and plain writes, so it may be ready. */
+function createRecoveryChecks({ config, core, memberFile }: CheckedParts): readonly Check[] {
+  const describeRemedy = (): string => {
+    const awaited = core.getRecoveryReport()?.awaited.slice(0, NAMED_MAX) ?? [];
+    const members = awaited.length > 0 ? `these members: ${awaited.join(' ')}` : 'the other members';
+    const remedy = `Start or reconnect ${members}. If they are gone for good: aethel member forget ID.`;
+    if (core.countsForQuorum) return `${remedy} Or admit this new node again while it runs.`;
+    return (
+      `${remedy} To override this, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart; confirmed ` +
+      'writes and revocations may then be missing (docs/how-to/recover.md).'
+    );
+  };
+
+  return [
+    {
+      name: 'recovering',
+      find: () => {
+        if (core.countsForQuorum) return null;
+        const report = core.getRecoveryReport();
+        const progress =
+          report?.stage === 'records'
+            ? `it has caught up with ${report.received} of the ${report.needed} members that it needs`
+            : 'it is waiting for the member list';
+        return `this node has lost records, so it counts for no quorum and refuses conditional writes; ${progress}`;
+      },
+      remedy: describeRemedy,
+    },
+    {
+      name: 'member_list',
+      afterMs: START_PATIENCE_MS,
+      find: () => {
+        const report = core.getRecoveryReport();
+        // A node that the operator has not admitted reports `members` instead.
+        if (report?.stage !== 'member_list' || !core.members().isMember) return null;
+        return (
+          'this node takes no records from members until it has the member list; ' +
+          `${report.received} of the ${report.needed} members that it needs have sent their lists`
+        );
+      },
+      remedy: describeRemedy,
+    },
+    {
+      name: 'member_file',
+      find: () => prefixed('the copy of the member list cannot be written', memberFile.failure),
+      remedy: 'Check free space and the permissions of members.json in the state directory.',
     },
   ];
 }

@@ -29,6 +29,7 @@ export interface LungsModules {
   readonly listMembers: () => readonly ToldMember[];
   /** whether the operator has revoked this peer, or never admitted it */
   readonly isOutsider: (peer: NodeId) => boolean;
+  readonly hasMemberList: () => boolean;
   /** called when a member enters the active view */
   readonly onWanted: (peer: NodeId) => void;
   /** called when a repeated start of P2P has ended */
@@ -86,6 +87,7 @@ export function makeLungs(config: Config, modules: LungsModules): Lungs {
         httpListen: listen,
         listMembers: modules.listMembers,
         isOutsider: modules.isOutsider,
+        hasMemberList: modules.hasMemberList,
         onWanted: modules.onWanted,
       },
       {

@@ -1,7 +1,7 @@
 /**
  * Takes the node's state directory and loads the identity, the store, and a core with the stored records. A store
  * that lost records keeps the sound ones, and the node is healing until a member or the operator ends the loss. A node
- * without members refuses to start after a loss.
+ * without members refuses to start after a loss. Every kind of loss also starts a recovery (protocol/sync/recovery.ts).
  */
 import { existsSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -9,15 +9,23 @@ import type { Config } from '../config/config.ts';
 import { StorageCorruptError } from '../errors.ts';
 import type { Identity, BatchWriter, Logger, Storage, StoreFault } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
+import type { NodeId } from '../protocol/ids.ts';
+import type { RecoveryPlan } from '../protocol/inputs-effects.ts';
+import { readCertificate } from '../protocol/members/certificate.ts';
 import { decodeMetadata, membersOnly } from '../protocol/state/metadata.ts';
+import type { VerifiedRecord } from '../protocol/state/record.ts';
 import { DiskReserve } from '../runtime/disk-reserve.ts';
 import { replicaNumber } from '../runtime/replica-number.ts';
 import { describeFault, describeLoss, restore } from '../runtime/restore.ts';
 import { IDENTITY_FILE, loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
+import { readSavedMembers, type SavedMembers } from '../storage/member-file.ts';
 import {
   acceptLoss,
   assertNoRestore,
+  beginRecovery,
+  endRecovery,
+  isRecovering,
   loadIncarnation,
   markStore,
   inspectStateDirectory,
@@ -50,6 +58,12 @@ export interface OpenState {
   readonly loss: StoredLoss | null;
   /** changes whenever the store loses records; null: it never has */
   readonly incarnation: string | null;
+  /** null unless the node must recover from a loss of records */
+  readonly recovery: RecoveryPlan | null;
+  /** the certificates to put back into a store that has lost records */
+  readonly savedCertificates: readonly VerifiedRecord[];
+  /** the operator has ended a recovery at this start, with the file `accept-loss` */
+  readonly isRecoveryOverridden: boolean;
   /** the node has never caught up */
   readonly isJoining: boolean;
   /** the damaged files that were set aside, now or earlier */
@@ -65,7 +79,10 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   // The members may return the lost records, or the operator has given them up.
   const maySetAside = !isAlone(config) || acceptsLoss;
   // A key that was put into an empty directory may have had a store elsewhere.
-  if (!hadIdentity && existsSync(join(stateDir, IDENTITY_FILE))) renewIncarnation(stateDir);
+  if (!hadIdentity && existsSync(join(stateDir, IDENTITY_FILE))) {
+    renewIncarnation(stateDir);
+    beginRecovery(stateDir, null);
+  }
   const identity = await loadOrCreateIdentity(stateDir, { mayCreate: !hadIdentity || acceptsLoss });
   const storage = await LmdbStorage.open(join(stateDir, STORE_DIR), {
     maySetAside,
@@ -94,11 +111,19 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     const lost = [...(loss?.lost ?? []), ...faults.map(describeLoss)];
     if (!maySetAside && lost.length > 0)
       throw new StorageCorruptError({ serial: null, detail: `${stateDir}: ${summaryOf(lost)}` });
+
+    const saved = readSavedMembers(stateDir);
+    const hasLostRecords = lost.length > 0 || saved?.isCopy === true || isRecovering(stateDir);
+    const recovery = hasLostRecords && !acceptsLoss ? beginRecovery(stateDir, saved) : null;
+    const authority = config.operator ?? identity.id;
+    const savedCertificates = hasLostRecords ? verifySavedCertificates(saved, authority) : [];
+
     if (faults.length > 0) {
-      loss = await dropDamaged(ground, faults, { ...loss, lost });
+      loss = await dropDamaged(ground, faults, { ...loss, lost }, saved);
       ({ core, faults } = await restore(modules));
     }
     const incarnation = loadIncarnation(stateDir);
+    if (acceptsLoss) endRecovery(stateDir);
     const record = acceptsLoss ? acceptLoss(stateDir, new Date()) : null;
     if (record !== null) {
       logger.error('the operator accepted the loss of damaged records', { tag: 'STARTUP', record });
@@ -107,23 +132,25 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     const setAside = setAsideIn(join(stateDir, STORE_DIR));
     const files = [resolve(stateDir, IDENTITY_FILE), storage.file];
     const stateWatch = new StateWatch({ clock: systemClock, logger }, files);
-    return {
-      config,
-      slot,
-      identity,
-      storage,
-      reserve,
-      stateWatch,
-      core,
+    const isRecoveryOverridden = hasLostRecords && acceptsLoss;
+    const found = {
       loss,
       incarnation,
+      recovery,
+      savedCertificates,
+      isRecoveryOverridden,
       isJoining,
       setAside,
     };
+    return { config, slot, identity, storage, reserve, stateWatch, core, ...found };
   } catch (error) {
     await storage.close();
     throw error;
   }
+}
+
+function verifySavedCertificates(saved: SavedMembers | null, authority: NodeId): readonly VerifiedRecord[] {
+  return saved?.certificates.flatMap((bytes) => readCertificate(bytes, authority) ?? []) ?? [];
 }
 
 /** Faults named in a message. Further ones are counted; the log and `store.lost` name all. */
@@ -188,6 +215,7 @@ async function dropDamaged(
   { stateDir, storage, logger }: Ground,
   faults: readonly StoreFault[],
   open: Partial<StoredLoss> & Pick<StoredLoss, 'lost'>,
+  saved: SavedMembers | null,
 ): Promise<StoredLoss> {
   for (const fault of faults)
     logger.error('the store lost a record', { tag: 'STARTUP', ...describeFault(fault) });
@@ -195,7 +223,7 @@ async function dropDamaged(
   const heard =
     metadata === null ? [] : decodeMetadata(metadata).members.filter(({ heardAtMs }) => heardAtMs > 0);
   // The members in a store that replaces a lost one were met after the loss.
-  const members = faults.some(({ isTotal }) => isTotal) ? null : heard.map(({ id }) => id);
+  const members = faults.some(({ isTotal }) => isTotal) ? (saved?.heard ?? null) : heard.map(({ id }) => id);
   const loss = { atMs: Date.now(), members, ...open };
   renewIncarnation(stateDir);
   writeLoss(stateDir, loss);

@@ -1,7 +1,7 @@
 /**
  * Restores a backup into an empty state directory. The records keep their authors, versions and signatures; the node
  * itself is a new member, because a backup has no private key. A backup can also replace the store of a stopped node.
- * That node keeps its identity, and its loss ends.
+ * That node keeps its identity and serves again, but it counts for no quorum until it has recovered (ADR 90).
  *
  * The store is built under a temporary name and renamed when complete, so a crash leaves no partial store. The
  * audit log gets its line before that rename, so no restore goes unrecorded.
@@ -21,8 +21,11 @@ import { isReserved } from '../protocol/state/reserved.ts';
 import { lockDirectory } from '../storage/directory-lock.ts';
 import { IDENTITY_FILE, loadOrCreateIdentity } from '../storage/identity.ts';
 import { LmdbStorage } from '../storage/lmdb-storage.ts';
+import { readSavedMembers } from '../storage/member-file.ts';
 import {
+  beginRecovery,
   INCARNATION_FILE,
+  inspectStateDirectory,
   markStore,
   removeLoss,
   renewIncarnation,
@@ -71,6 +74,7 @@ export async function restoreInto(
   }
 
   renewIncarnation(stateDir);
+  if (inspectStateDirectory(stateDir).hadIdentity) beginRecovery(stateDir, readSavedMembers(stateDir));
   if (replaced !== null) renameSync(store, replaced);
   renameSync(join(stateDir, RESTORE_DRAFT), store);
   flushDirectory(stateDir);

@@ -242,6 +242,12 @@ function linesOf(event: LatticeEvent, place: (peer: NodeId) => string): LogLines
         tag: 'RECONCILIATION',
         lines: [`caught up with ${event.recoveredFrom}, which knew this node before its store lost records`],
       };
+    case 'recovered':
+      return {
+        level: 'info',
+        tag: 'RECONCILIATION',
+        lines: [`recovered from ${counted(event.members, 'member')}; this node counts for quorums again`],
+      };
     case 'damaged':
       return {
         level: 'error',

@@ -262,6 +262,7 @@ export class NodeMetrics {
       case 'crowded':
       case 'equivocation':
       case 'caught_up':
+      case 'recovered':
       case 'restored':
       case 'member':
       case 'collected':

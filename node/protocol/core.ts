@@ -22,13 +22,23 @@ import { needOf } from './gossip/acks.ts';
 import type { WaitingWrite } from './gossip/gossip.ts';
 import type { Digest, NodeId } from './ids.ts';
 import { runToEnd, type CooperativeTask } from './cooperative-task.ts';
-import type { ClockReport, MembersReport, ModeReport, PeerReport, ReadView, StateView } from './read-view.ts';
+import type {
+  ClockReport,
+  MemberSnapshot,
+  MembersReport,
+  ModeReport,
+  PeerReport,
+  ReadView,
+  RecoveryReport,
+  StateView,
+} from './read-view.ts';
 import { wireModules, type Modules } from './wiring.ts';
 import { decodeMetadata, type CurrentMetadata } from './state/metadata.ts';
 import type { SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { LoadedRecord } from './state/live-records.ts';
 import type { Session } from './sync/session.ts';
 import { isPush, recordsOf, type Offered } from './sync/messages.ts';
+import { needsQuorumMember } from './sync/recovery.ts';
 import { describeClock } from './upkeep/own-clock.ts';
 
 type Refusal = Extract<WriteOutcome, { readonly ok: false }>;
@@ -54,6 +64,7 @@ export class Core implements ReadView {
   readonly #rateLimiter: Modules['rateLimiter'];
   readonly #reconciler: Modules['reconciler'];
   readonly #initialSync: Modules['initialSync'];
+  readonly #recovery: Modules['recovery'];
   readonly #gossip: Modules['gossip'];
   readonly #answerTo: Modules['answerTo'];
   #announced: { root: Digest | null; cause: Cause } = { root: null, cause: 'write' };
@@ -77,6 +88,7 @@ export class Core implements ReadView {
     this.#rateLimiter = wired.rateLimiter;
     this.#reconciler = wired.reconciler;
     this.#initialSync = wired.initialSync;
+    this.#recovery = wired.recovery;
     this.#gossip = wired.gossip;
     this.#answerTo = wired.answerTo;
   }
@@ -107,6 +119,8 @@ export class Core implements ReadView {
     this.#judgeMode();
     this.#filter.emitIncidents();
     this.#roster.learn();
+    if (input.type === 'start') this.#recovery.checkForNewcomer(input.isJoining ?? false);
+    this.#recovery.update();
     const isDue = this.#contact.members.drainDue();
     const changes = this.#replica.drainChanges(isDue);
     const isNews = changes !== null && !(isDue && changes.put.length + changes.remove.length === 0);
@@ -140,9 +154,7 @@ export class Core implements ReadView {
       case 'write':
         return this.#write(input.writes);
       case 'gossip':
-        this.#contact.heard(input.peer, 'p2p');
-        this.#gossip.heard(input.records);
-        return this.#gossip.acknowledge(input, this.#merge(input.records, 'gossip', input.peer, 'p2p'));
+        return this.#receiveGossip(input);
       case 'acknowledged':
         this.#contact.heard(input.peer, 'p2p');
         return this.#gossip.acknowledged(input.peer, input);
@@ -179,7 +191,8 @@ export class Core implements ReadView {
     if (staysAutomatic) this.#contact.pollAll();
   }
 
-  #start({ loss, isJoining }: Of<'start'>): void {
+  #start({ loss, isJoining, recovery = null, savedCertificates = [] }: Of<'start'>): void {
+    this.#recovery.start(recovery, savedCertificates);
     this.#initialSync.start(loss, isJoining);
     this.#mode.start();
     this.#announced.root = this.#replica.root();
@@ -259,6 +272,7 @@ export class Core implements ReadView {
     this.#spread(this.#roster.meet(id, lung), 'write', null);
     if (beacon === null) return;
     this.#initialSync.onBeacon(id, beacon);
+    this.#recovery.onBeacon(id, beacon);
     this.#contact.onPace(id, lung, beacon);
     this.#reconciler.consider(id);
     if (lung === 'http') return;
@@ -302,7 +316,7 @@ export class Core implements ReadView {
     always(acks?.need !== 'all' || need === this.#roster.count, 'w=all waits for every member that counts');
     const entries = (): readonly WriteEntry[] => this.#expiries.dated(this.#roster.entriesOf(write));
     const result =
-      this.#refusal(need, acks?.zones ?? 0) ??
+      this.#refusal(write, need) ??
       orInvalid(() => this.#replica.write(entries(), precondition, this.#step.wallMs));
     if (result.ok) return { request, need: result.written.length > 0 ? need : 1, acks, result };
     this.#reply(request, result.reason === 'full' ? { ...result, remedy: this.howToFreeSpace() } : result);
@@ -310,11 +324,13 @@ export class Core implements ReadView {
   }
 
   /** Why writes are refused now; nothing has been changed. */
-  #refusal(need: number, zones: number): Refusal | null {
+  #refusal(write: WriteRequest, need: number): Refusal | null {
+    const zones = write.acks?.zones ?? 0;
     if (this.isHealing) return { ok: false, reason: 'healing' };
     if (this.retirement !== null) return { ok: false, reason: 'twin', detail: this.retirement };
     sometimes(!this.#roster.isMember, 'a node that is no member refuses a write');
     if (!this.#roster.isMember) return { ok: false, reason: 'outsider' };
+    if (!this.countsForQuorum && needsQuorumMember(write)) return { ok: false, reason: 'recovering' };
     this.#spread(this.#clock.judgeIfSet(), 'write', null);
     const clock = this.clock();
     sometimes(!clock.isSane, 'a node with a wrong clock refuses a write');
@@ -341,7 +357,16 @@ export class Core implements ReadView {
     if (refused > 0) session.markGap();
   }
 
+  #receiveGossip(batch: Of<'gossip'>): void {
+    const { peer, records } = batch;
+    this.#contact.heard(peer, 'p2p');
+    this.#gossip.heard(records);
+    const offered = this.#merge(records, 'gossip', peer, 'p2p');
+    this.#gossip.acknowledge(batch, this.#recovery.withholdAcknowledgement(offered, records.length));
+  }
+
   #merge(records: readonly VerifiedRecord[], cause: Cause, from: NodeId, lung: LungName): Offered {
+    if (!this.#recovery.hasMemberList) return { refused: records.length, covered: [] };
     const { fresh, ...offered } = this.#filter.merge(records, from, lung);
     this.#initialSync.learn(fresh);
     this.#spread(fresh, cause, from);
@@ -366,7 +391,10 @@ export class Core implements ReadView {
     }
     if (message.type === 'delta') this.#reconciler.checkOwnSequence(id, message.vector);
     // mutation point: merge-request
-    const offered = this.#merge(recordsOf(message), isPush(message) ? 'push' : 'sync', id, lung);
+    const merged = this.#merge(recordsOf(message), isPush(message) ? 'push' : 'sync', id, lung);
+    const offered = isPush(message)
+      ? this.#recovery.withholdAcknowledgement(merged, recordsOf(message).length)
+      : merged;
     this.#reconciler.onRoot(id, message.root);
     const onTheirWay = this.#reconciler.onTheirWayTo(id);
     const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);
@@ -396,7 +424,7 @@ export class Core implements ReadView {
     // in the reply may make the peer's claim credible.
     if (message.type === 'missing') this.#reconciler.checkOwnSequence(id, message.vector);
     if (purpose.kind === 'session') this.#learn(purpose.session, recordsOf(message));
-    else this.#merge(recordsOf(message), 'sync', id, lung);
+    else if (purpose.kind !== 'certificates') this.#merge(recordsOf(message), 'sync', id, lung);
     if (message.type === 'missing') this.#reconciler.checkOwnSequence(id, message.vector);
     if (message.type !== 'refused') this.#reconciler.onRoot(id, message.root);
     switch (purpose.kind) {
@@ -406,6 +434,8 @@ export class Core implements ReadView {
         return this.#gossip.answered(id, lung, message.type === 'transferred' ? message : null);
       case 'repair':
         return this.#repair.answered();
+      case 'certificates':
+        return this.#recovery.onCertificates(id, lung, message);
       case 'session':
         return this.#reconciler.onReply(purpose.session, message);
     }
@@ -427,6 +457,8 @@ export class Core implements ReadView {
         return this.#gossip.failedToAcknowledge(id);
       case 'repair':
         return this.#repair.answered();
+      case 'certificates':
+        return this.#recovery.onCertificates(id, lung, null);
       case 'session':
         return this.#reconciler.fail(purpose.session, reason, isRefused && purpose.sent.records > 1);
     }
@@ -460,6 +492,29 @@ export class Core implements ReadView {
     return this.#initialSync.isHealing;
   }
 
+  get hasMemberList(): boolean {
+    return this.#recovery.hasMemberList;
+  }
+
+  get countsForQuorum(): boolean {
+    return this.#recovery.countsForQuorum;
+  }
+
+  getRecoveryReport(): RecoveryReport | null {
+    return this.#recovery.report();
+  }
+
+  get memberListVersion(): number {
+    return this.#contact.members.version + this.#roster.certificates.decisionsVersion;
+  }
+
+  getMemberSnapshot(): MemberSnapshot {
+    const heard = [...this.#contact.members.known()].flatMap(({ id, heardAtMs }) =>
+      heardAtMs > 0 ? id : [],
+    );
+    return { counting: this.counting(), heard, certificates: this.#roster.certificates.getDecisions() };
+  }
+
   mode(): ModeReport {
     return this.#mode.report();
   }
@@ -486,7 +541,7 @@ export class Core implements ReadView {
   }
 
   counting(): readonly NodeId[] {
-    return [...this.#contact.members.known()].flatMap(({ id, counts }) => (counts ? id : []));
+    return this.#contact.members.getCountingIds();
   }
 
   get damagedValues(): ReadView['damagedValues'] {

@@ -115,6 +115,8 @@ export type LatticeEvent =
     }
   /** the catch-up after a start has ended; `recoveredFrom`: the member that returned lost records, null: no loss */
   | { readonly type: 'caught_up'; readonly recoveredFrom: NodeId | null }
+  /** this node had lost records, has caught up with this many members, and counts for quorums again */
+  | { readonly type: 'recovered'; readonly members: number }
   | { readonly type: 'collected'; readonly tombstones: number }
   /** the scrub or a reader found this many large values damaged in the store; `unrepaired`: all that need a member */
   | { readonly type: 'damaged'; readonly values: number; readonly unrepaired: number }

@@ -51,7 +51,7 @@ export interface Beacon {
   readonly isResting: boolean;
   /** the sender's store lost records and has not caught up since. Default false */
   readonly isHealing?: boolean;
-  /** the sender has not caught up since its start. Default false */
+  /** the sender has not caught up since its start, or is recovering from a loss. Default false */
   readonly isCatchingUp?: boolean;
   /** while it catches up: it knows of a node that it does not hear. Default false */
   readonly isWaiting?: boolean;
@@ -114,6 +114,8 @@ export type WriteOutcome =
   | { readonly ok: false; readonly reason: 'outsider' }
   /** not written: the store lost records, and a healing node signs nothing */
   | { readonly ok: false; readonly reason: 'healing' }
+  /** not written: the write has a condition or needs a quorum, and this node is recovering from a loss of records */
+  | { readonly ok: false; readonly reason: 'recovering' }
   /** not written: an older live process has this node's identity */
   | { readonly ok: false; readonly reason: 'twin'; readonly detail: string }
   /** not written: the condition does not hold, or there is nothing to delete */
@@ -157,10 +159,29 @@ export interface Loss {
   readonly members: readonly NodeId[] | null;
 }
 
+/** What a node that has lost records knows about the quorums that it was part of. See sync/recovery.ts. */
+export interface RecoveryPlan {
+  /** The other members that counted for `w=` before the loss, as far as they are known. */
+  readonly formerMembers: readonly NodeId[];
+  /** A copy of the member list has survived, and was up to date at the time of the loss. */
+  readonly isMemberListCurrent: boolean;
+}
+
+/** What the node found in its state directory. */
+export interface StartConditions {
+  /** What the store lost, or null if the store is intact. */
+  readonly loss: Loss | null;
+  /** The node has never caught up, so the values that it has do not show that it knows the cluster. */
+  readonly isJoining?: boolean;
+  /** Present if the node has lost records in any way, including a restore, and has not recovered since. */
+  readonly recovery?: RecoveryPlan | null;
+  /** The certificates that were kept outside a store that has lost records. */
+  readonly savedCertificates?: readonly VerifiedRecord[];
+}
+
 export type Input =
-  /** always the first input; `loss`: what the store lost, null: nothing */
-  /** `isJoining`: the node has never caught up, so the values that it has do not show that it knows the cluster */
-  | { readonly type: 'start'; readonly loss: Loss | null; readonly isJoining?: boolean }
+  /** always the first input */
+  | ({ readonly type: 'start' } & StartConditions)
   | { readonly type: 'timer'; readonly timer: TimerName }
   | { readonly type: 'lung'; readonly lung: LungName; readonly state: 'up' | 'down'; readonly reason: string }
   | {

@@ -8,6 +8,7 @@ import type { SyncMode } from './events.ts';
 import type { Digest, NodeId } from './ids.ts';
 import type { LinkHealth } from './contact/detector.ts';
 import type { CurrentMetadata } from './state/metadata.ts';
+import type { SignedRecord } from './state/record.ts';
 import type { Replica } from './state/replica.ts';
 import type { Usage } from './state/write.ts';
 import type { InitialSyncState } from './sync/initial-sync.ts';
@@ -47,8 +48,38 @@ export interface ReadView {
   /** The store lost records that have not come back. */
   readonly isHealing: boolean;
   readonly initialSync: InitialSyncState;
+  /** False while this node trusts no member, because it may lack revocations. See sync/recovery.ts. */
+  readonly hasMemberList: boolean;
+  /** False while this node recovers from a loss of records. See sync/recovery.ts. */
+  readonly countsForQuorum: boolean;
+  /** Returns what the recovery is waiting for, or null if the node is not recovering. */
+  getRecoveryReport(): RecoveryReport | null;
+  /** Increases whenever the result of `getMemberSnapshot` may have changed. */
+  readonly memberListVersion: number;
+  getMemberSnapshot(): MemberSnapshot;
   /** What the store keeps beside the records: to be read when a flush begins, before the next step. */
   metadata(): CurrentMetadata;
+}
+
+/** The progress of a node that has lost records, or of a newcomer that lacks the operator's member list. */
+export interface RecoveryReport {
+  /** What the node is fetching. */
+  readonly stage: 'member_list' | 'records';
+  /** How many intact members have supplied it, and how many are enough. */
+  readonly received: number;
+  readonly needed: number;
+  /** The members that have not supplied it, or that are recovering themselves. */
+  readonly awaited: readonly NodeId[];
+}
+
+/** What a node must know about its members even if its store is lost. */
+export interface MemberSnapshot {
+  /** The other members that count for `w=`. */
+  readonly counting: readonly NodeId[];
+  /** The members that this node has ever heard. */
+  readonly heard: readonly NodeId[];
+  /** The admissions and removals that the operator signed or, without an operator, that this node signed. */
+  readonly certificates: readonly SignedRecord[];
 }
 
 /** Read-only access to the records. */

@@ -20,6 +20,7 @@ import { InitialSync } from './sync/initial-sync.ts';
 import type { Offered, SyncReply, SyncRequest } from './sync/messages.ts';
 import { RateLimiter } from './sync/rate-limiter.ts';
 import { Reconciler } from './sync/reconciler.ts';
+import { Recovery } from './sync/recovery.ts';
 import { RecordFilter } from './upkeep/record-filter.ts';
 import { SiblingLimiter } from './upkeep/sibling-limiter.ts';
 import { Expiries } from './upkeep/expiries.ts';
@@ -56,6 +57,7 @@ export interface Modules {
   readonly rateLimiter: RateLimiter;
   readonly reconciler: Reconciler;
   readonly initialSync: InitialSync;
+  readonly recovery: Recovery;
   readonly gossip: Gossip;
   readonly answerTo: AnswerTo;
 }
@@ -96,7 +98,15 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       isSuspected: (id) => suspicions.isSuspected(id),
       isFed: () => gossip.isFed,
       beaconFor: (id) => ({ ...reconciler.beaconFor(id), ...initialSync.told }),
-      listeners: listenersIn(() => ({ contact, exchanges, rateLimiter, reconciler, gossip, clock })),
+      listeners: listenersIn(() => ({
+        contact,
+        exchanges,
+        rateLimiter,
+        reconciler,
+        recovery,
+        gossip,
+        clock,
+      })),
     },
     policy,
     options.detector,
@@ -136,6 +146,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       mayAnswer: (id) => reach.mayAnswer(id) && (view.active === null || !view.isDown(id) || isHeard(id)),
       hasOurTime: (id) => clock.isSharedBy(id),
       hasCaughtUp: () => initialSync.state === 'done',
+      hasMemberList: () => recovery.hasMemberList,
       majorityOf: (count) => needOf('majority', count),
       mayWrite,
     },
@@ -148,7 +159,30 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     isTaken: (id, record) => clock.isTakenBy(id, record),
   });
   const rateLimiter = new RateLimiter(step, policy.questionsMax);
-  const reconciler = new Reconciler(
+  const peers = (): Reconciler['peers'] => reconciler.peers;
+  const admissions = () =>
+    policy.operator === null ? [] : replica.live(certificateKey(policy.operator, self));
+  const recovery: Recovery = new Recovery({
+    step,
+    self,
+    authority: policy.operator ?? self,
+    admissions,
+    replica,
+    roster,
+    exchanges,
+    refusals,
+    peers,
+    isHeard,
+    isAbsent: (id) => members.isAbsent(id),
+    getCountingMembers: () => members.getCountingIds(),
+    lungFor: (id) => reach.lungFor(id),
+    merge: (records, from, lung) => filter.merge(records, from, lung).refused,
+    isInitialSyncDone: () => initialSync.state === 'done',
+    invite: (id) => {
+      if (view.urls.has(id) && contact.presumes(id)) contact.invite(id);
+    },
+  });
+  const reconciler: Reconciler = new Reconciler(
     {
       step,
       self,
@@ -162,13 +196,11 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       isFullMesh: () => view.active === null,
       rttMs: (id, lung) => contact.health(id, lung).rttMs ?? 0,
       refusals,
+      recovery,
       announce: (records, from) => gossip.announce(records, from),
     },
     policy,
   );
-  const peers = (): Reconciler['peers'] => reconciler.peers;
-  const admissions = () =>
-    policy.operator === null ? [] : replica.live(certificateKey(policy.operator, self));
   const initialSync: InitialSync = new InitialSync({
     step,
     self,
@@ -176,6 +208,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     replica,
     members,
     refusals,
+    recovery,
     isHeard,
     peers,
   });
@@ -243,6 +276,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     rateLimiter,
     reconciler,
     initialSync,
+    recovery,
     gossip,
     answerTo: (message, offered, onTheirWay, recordsMax = Infinity) =>
       answer(message, { ...offered, acknowledge }, onTheirWay, replica, {
@@ -254,7 +288,10 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
 
 /** What the other modules do when contact changes. The modules exist by the time of the first call. */
 function listenersIn(
-  wired: () => Pick<Modules, 'contact' | 'exchanges' | 'rateLimiter' | 'reconciler' | 'gossip' | 'clock'>,
+  wired: () => Pick<
+    Modules,
+    'contact' | 'exchanges' | 'rateLimiter' | 'reconciler' | 'recovery' | 'gossip' | 'clock'
+  >,
 ): ContactListeners {
   return {
     met: (id: NodeId) => {
@@ -262,8 +299,8 @@ function listenersIn(
       for (const part of [exchanges, rateLimiter, reconciler]) part.meet(id);
     },
     forgot: (id: NodeId) => {
-      const { exchanges, rateLimiter, reconciler, gossip, clock } = wired();
-      for (const part of [reconciler, exchanges, rateLimiter, gossip, clock]) part.forget(id);
+      const { exchanges, rateLimiter, reconciler, recovery, gossip, clock } = wired();
+      for (const part of [reconciler, recovery, exchanges, rateLimiter, gossip, clock]) part.forget(id);
     },
     changed: ({ peer: id, lung, from, to }) => {
       const { contact, exchanges, reconciler, gossip } = wired();

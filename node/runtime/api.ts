@@ -2,7 +2,7 @@
  * Answers the HTTP API from the driver and the core. A read is taken at once but returned only when what it shows is
  * durable, so that no reader sees what a crash could undo. While the store refuses writes, reads show what the disk
  * has. A healing node answers neither reads nor writes. A node that is catching up answers nothing that depends on
- * having all records.
+ * having all records. A recovering node refuses conditional writes and writes that need a quorum.
  */
 import { NodeCatchingUpError, NodeHealingError, NodeStoppingError } from '../errors.ts';
 import type { ChangeLog } from './change-log.ts';
@@ -37,6 +37,7 @@ import type { DatedEvent } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import type { LinkHealth } from '../protocol/contact/detector.ts';
 import type { PeerReport, ReadView } from '../protocol/read-view.ts';
+import { needsQuorumMember } from '../protocol/sync/recovery.ts';
 import { polledVector } from '../protocol/sync/gossip-progress.ts';
 import type { CommitLog } from '../protocol/state/log/commit-log.ts';
 import { isWhole } from '../protocol/state/memory/bodies.ts';
@@ -117,17 +118,28 @@ export class Api implements LatticeApi {
       entries.every(({ key, value }) => value !== null || core.state.hasValue(key));
     if (!this.#knows(need) && !isPlain())
       return this.caughtUp(need).then(() => this.write(entries, precondition, acks, deadlineMs));
-    return reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
+    const write = (): Promise<WriteAnswer> =>
+      reserve.guard(entries, () => driver.write(entries, precondition, acks, deadlineMs));
+    if (core.countsForQuorum || !needsQuorumMember({ precondition, acks })) return write();
+    // A recovery usually ends just after the catch-up. If it takes longer, the core refuses the write.
+    return this.#waitBriefly(() => core.countsForQuorum).then(write);
   }
 
   async caughtUp(need: Need): Promise<void> {
-    const { clock } = this.#modules;
     this.#assertSound();
+    if (this.#knows(need)) return;
+    if (!(await this.#waitBriefly(() => this.#knows(need)))) throw new NodeCatchingUpError();
+  }
+
+  /** Resolves with whether the condition has become true within the time that a request may wait. */
+  async #waitBriefly(isTrue: () => boolean): Promise<boolean> {
+    const { clock } = this.#modules;
     const deadline = clock.monotonicMs() + CATCH_UP_WAIT.limitMs;
-    while (!this.#knows(need)) {
-      if (clock.monotonicMs() >= deadline) throw new NodeCatchingUpError();
+    while (!isTrue()) {
+      if (clock.monotonicMs() >= deadline) return false;
       await new Promise<void>((resolve) => clock.after(CATCH_UP_WAIT.everyMs, resolve));
     }
+    return true;
   }
 
   #assertSound(): void {

@@ -6,7 +6,7 @@
 import { messageOf } from '../errors.ts';
 import type { Logger, Lung, Storage } from '../ports.ts';
 import type { LungName } from '../protocol/events.ts';
-import type { Loss } from '../protocol/inputs-effects.ts';
+import type { StartConditions } from '../protocol/inputs-effects.ts';
 import type { Discovery } from './discovery.ts';
 import type { Driver } from './driver.ts';
 import type { Intake } from './intake.ts';
@@ -19,7 +19,7 @@ const WRITES_ANSWERED_MS = STOP_ACKS_MS;
 const DRAIN_MS_MIN = 500;
 
 /** The parts that are started and stopped. */
-export interface LifecycleModules {
+export interface LifecycleModules extends StartConditions {
   readonly driver: Driver;
   readonly intake: Intake;
   readonly storage: Storage;
@@ -29,8 +29,6 @@ export interface LifecycleModules {
   /** null where P2P is disabled */
   readonly p2p: Lung | null;
   readonly lookups: readonly { readonly stop: () => void }[];
-  readonly loss: Loss | null;
-  readonly isJoining?: boolean;
   /** members that would answer now, this node included */
   readonly reachable: () => number;
   /** poll the state directory, the files with secrets, the members' addresses and the node's conditions */
@@ -71,9 +69,21 @@ export class Lifecycle {
 
   /** Resolves when both lungs have started or failed. */
   async start(): Promise<void> {
-    const { driver, intake, server, http, p2p, discovery, loss, isJoining = false, watches } = this.#modules;
+    const {
+      driver,
+      intake,
+      server,
+      http,
+      p2p,
+      discovery,
+      loss,
+      isJoining = false,
+      recovery = null,
+      savedCertificates = [],
+      watches,
+    } = this.#modules;
     const { peerId, httpPeers, discoveryName } = this.#options;
-    driver.dispatch({ type: 'start', loss, isJoining });
+    driver.dispatch({ type: 'start', loss, isJoining, recovery, savedCertificates });
     for (const watch of watches) watch.start();
     this.#say('STARTUP', `HTTP serving on port ${server.serve()}`);
     this.#say('STARTUP', `peer_id: ${peerId}`);

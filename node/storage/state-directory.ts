@@ -5,6 +5,8 @@
  * The file `store.lost` exists from the moment that a loss is found until a member or the operator ends it. For that,
  * the operator creates the file `accept-loss`. The node then removes it, and keeps `store.lost` under another name.
  *
+ * The file `recovering` exists from a loss or a restore until the node counts for quorums again (ADR 90).
+ *
  * The file `joining` exists from a node's first start until it has caught up once, and those records are durable.
  *
  * The file `store.incarnation` has a random name, which is replaced whenever the store loses records or is restored. It
@@ -24,11 +26,14 @@ import {
 } from 'node:fs';
 import { rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { z } from 'zod';
 import { BackupError } from '../errors.ts';
 import { ACCEPT_LOSS_FILE } from '../ports.ts';
-import type { Loss } from '../protocol/inputs-effects.ts';
+import type { Loss, RecoveryPlan } from '../protocol/inputs-effects.ts';
 import { flushDirectory } from '../system/files.ts';
 import { FILE_NAME } from './lmdb-environment.ts';
+import { NodeIdList, type SavedMembers } from './member-file.ts';
 
 /** In the state directory. */
 export const STORE_DIR = 'store';
@@ -38,6 +43,7 @@ export const RESTORE_DRAFT = 'restoring';
 export const RESTORED_SLOT = 'slot-0';
 export const INCARNATION_FILE = 'store.incarnation';
 const LOSS_FILE = 'store.lost';
+const RECOVERY_FILE = 'recovering';
 const JOINING_FILE = 'joining';
 const MARK_FILE = 'store.made';
 const MARK_TEXT =
@@ -139,6 +145,48 @@ export function loadIncarnation(stateDir: string): string | null {
   if (!existsSync(file)) return existsSync(join(stateDir, LOSS_FILE)) ? renewIncarnation(stateDir) : null;
   const text = readFileSync(file, 'utf8');
   return /^[0-9a-f]{32}$/.test(text) ? text : renewIncarnation(stateDir);
+}
+
+const RecoveryFileContent = z.object({ formerMembers: NodeIdList, isMemberListCurrent: z.boolean() });
+
+/** Whether a recovery has begun and has not ended. */
+export function isRecovering(stateDir: string): boolean {
+  return existsSync(join(stateDir, RECOVERY_FILE));
+}
+
+/**
+ * Records that the node has lost records. The record is durable when the function returns. If a recovery is under way,
+ * its former members stay, because the node has been part of no quorum since.
+ *
+ * @param saved the copy of the member list, or null if there is none
+ */
+export function beginRecovery(stateDir: string, saved: SavedMembers | null): RecoveryPlan {
+  const isSavedListCurrent = saved !== null && !saved.isCopy;
+  const earlier = readRecoveryPlan(stateDir);
+  const plan = {
+    formerMembers: earlier?.formerMembers ?? saved?.counting ?? [],
+    isMemberListCurrent: isSavedListCurrent && (earlier?.isMemberListCurrent ?? true),
+  };
+
+  // A restart during the recovery writes nothing, so it also works on a full disk.
+  if (!isDeepStrictEqual(plan, earlier))
+    writeWhole(stateDir, RECOVERY_FILE, `${JSON.stringify(plan, null, 2)}\n`);
+  return plan;
+}
+
+/** Ends the recovery, if there is one. */
+export function endRecovery(stateDir: string): void {
+  rmSync(join(stateDir, RECOVERY_FILE), { force: true });
+}
+
+/** An empty or damaged file means that nothing is known. An operator creates an empty file after a rollback. */
+function readRecoveryPlan(stateDir: string): RecoveryPlan | null {
+  if (!isRecovering(stateDir)) return null;
+  try {
+    return RecoveryFileContent.parse(JSON.parse(readFileSync(join(stateDir, RECOVERY_FILE), 'utf8')));
+  } catch {
+    return { formerMembers: [], isMemberListCurrent: false };
+  }
 }
 
 /** The file with the members' addresses. It is replaced atomically, and a slow disk does not block the node. */

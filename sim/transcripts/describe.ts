@@ -68,6 +68,8 @@ export function describeEvent(event: LatticeEvent, nameOf: NameOf): string | nul
       return `${event.counts ? 'counts' : 'no longer counts'} ${nameOf(event.peer)}: ${event.members} members`;
     case 'collected':
       return `collects ${count(event.tombstones, 'tombstone')}`;
+    case 'recovered':
+      return 'counts for quorums again';
     case 'caught_up':
       return event.recoveredFrom ? `has recovered from ${nameOf(event.recoveredFrom)}` : 'has caught up';
     case 'damaged':
@@ -110,6 +112,7 @@ export function describeOutcome(keys: string, outcome: WriteOutcome): string {
     case 'late':
     case 'outsider':
     case 'healing':
+    case 'recovering':
     case 'precondition':
     case 'not-found':
     case 'full':

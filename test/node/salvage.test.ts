@@ -149,6 +149,7 @@ it('a directory that 1.0 left while it healed is still healing, and does not tru
   const { meta } = readHeader(db) ?? {};
   if (meta !== undefined) await db.put(META_KEY, storedHeader({ meta, total: TOTAL_LOST }));
   await db.close();
+  rmSync(join(a.stateDir, 'members.json'));
   await b?.node.halt();
   a.node.start(a.env);
   await until(async () => /healing/.exec(await readiness(a)), nodes, BUDGET_MS);

@@ -48,6 +48,7 @@ const WRITING: readonly ProblemSlug[] = [
   'stopping',
   'healing',
   'catching-up',
+  'recovering',
   'storage-failed',
   'storage-full',
   'bad-clock',

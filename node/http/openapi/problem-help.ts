@@ -134,6 +134,10 @@ export const PROBLEM_HELP: Readonly<Record<ProblemSlug, readonly [en: string, pt
     'The store of the node lost records, and the members are returning them. Use another node until then.',
     'O armazenamento do nó perdeu registros, e os membros os estão devolvendo. Até lá, use outro nó.',
   ],
+  recovering: [
+    'The node has lost records, and refuses conditions and quorums until enough members respond. Use another node.',
+    'O nó perdeu registros. Ele recusa condições e quóruns até que membros suficientes respondam. Use outro nó.',
+  ],
   stopping: ['The node is stopping. Use another node.', 'O nó está parando. Use outro nó.'],
   'storage-failed': [
     'The disk refused the write, so it is not acknowledged. The node keeps trying. Check the disk.',

@@ -150,6 +150,13 @@ function problemOf(request: IncomingMessage, outcome: Unwritten): HttpProblem {
       );
     case 'healing':
       return new HttpProblem('healing', 'Nothing was written.', { extra: { accepted: false } });
+    case 'recovering':
+      return new HttpProblem(
+        'recovering',
+        'Nothing was written: this node has lost records, and refuses conditional writes and writes with w= until it ' +
+          'has caught up with enough members. Use another node, or see `aethel doctor`.',
+        { extra: { accepted: false } },
+      );
     case 'twin':
       return new HttpProblem('identity-in-use', `Nothing was written: ${outcome.detail}.`, {
         extra: { accepted: false },

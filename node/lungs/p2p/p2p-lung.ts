@@ -67,6 +67,8 @@ export interface P2pModules {
   readonly listMembers?: () => readonly ToldMember[];
   /** see `GateModules` */
   readonly isOutsider?: (peer: NodeId) => boolean;
+  /** false while this node does not know who the outsiders are. Default: always true */
+  readonly hasMemberList?: () => boolean;
   /** see `ActiveViewModules` */
   readonly onWanted?: (peer: NodeId) => void;
 }
@@ -380,6 +382,7 @@ export class P2pLung implements Lung {
           this.#received(peer, 'gossip', bytes);
           this.#emit({ type: 'gossip', peer, bytes });
         },
+        mayForward: () => this.#modules.hasMemberList?.() ?? true,
         isBounded: () => !this.#view.has(null),
         onSent: (bytes) => this.#count('out', 'gossip', bytes),
       },

@@ -112,6 +112,12 @@ export class Members {
     return this.#entries.get(id)?.counts ?? false;
   }
 
+  /** Whether the member has been silent for longer than the absence time. */
+  isAbsent(id: NodeId): boolean {
+    const entry = this.#entries.get(id);
+    return entry !== undefined && this.#silentMs(entry) > this.#options.absenceMs;
+  }
+
   /** Sets the members that have announced their shutdown. */
   setStopped(stopped: ReadonlyMap<NodeId, unknown>): void {
     this.#stopped = stopped;
@@ -179,6 +185,10 @@ export class Members {
   /** How many of them count. */
   get counting(): number {
     return this.#counting;
+  }
+
+  getCountingIds(): readonly NodeId[] {
+    return [...this.#entries].flatMap(([id, { counts }]) => (counts ? id : []));
   }
 
   every(holds: (id: NodeId) => boolean): boolean {

@@ -37,6 +37,9 @@ export class CertificateIndex {
   readonly shutdowns = new Map<NodeId, ShutdownState>();
   /** nodes that this node was told to remove */
   readonly #out = new Map<NodeId, Out>();
+  /** The keys of the certificates that decide the list: the operator's or, without an operator, this node's. */
+  readonly #decisionKeys = new Set<string>();
+  #decisionsVersion = 0;
 
   constructor(modules: CertificateIndexModules, options: Pick<MembershipOptions, 'operator' | 'membersMax'>) {
     this.#modules = modules;
@@ -57,10 +60,26 @@ export class CertificateIndex {
     this.#admitted.set(admitter, members);
     if (isValid(live)) members.add(member);
     else members.delete(member);
+    if (admitter === (this.#options.operator ?? this.#modules.self)) this.#setDecision(key, live);
     if (admitter !== this.#modules.self) return;
     const verdict = verdictIn(live);
     if (verdict === 'revoke' || verdict === 'forget') this.#out.set(member, verdict);
     else this.#out.delete(member);
+  }
+
+  #setDecision(key: string, live: readonly SignedRecord[]): void {
+    if (live.length > 0) this.#decisionKeys.add(key);
+    else this.#decisionKeys.delete(key);
+    this.#decisionsVersion += 1;
+  }
+
+  /** Increases whenever the result of `getDecisions` changes. */
+  get decisionsVersion(): number {
+    return this.#decisionsVersion;
+  }
+
+  getDecisions(): readonly SignedRecord[] {
+    return [...this.#decisionKeys].flatMap((key) => this.#modules.replica.live(key));
   }
 
   /** Whether this key, already read, is only another member's certificate for a node that is on the list anyway. */
@@ -92,6 +111,11 @@ export class CertificateIndex {
 
   isRevoked(id: NodeId): boolean {
     return this.#out.get(id) === 'revoke';
+  }
+
+  /** Whether this node was told to revoke or to forget the member. */
+  isOut(id: NodeId): boolean {
+    return this.#out.has(id);
   }
 
   hasLeft(id: NodeId): boolean {

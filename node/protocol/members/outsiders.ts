@@ -3,7 +3,8 @@
  * without one, those that this node was told to revoke. Their connections are closed, and their messages are ignored.
  *
  * A member that was just revoked gets a short grace period. That lets the revocation reach it, so it stops accepting
- * writes that would never spread.
+ * writes that would never spread. A node that is recovering the member list grants none, because the revocations that
+ * it learns of are old.
  */
 import type { Input } from '../inputs-effects.ts';
 import type { NodeId } from '../ids.ts';
@@ -20,6 +21,8 @@ export interface OutsidersModules {
     expel(id: NodeId): boolean;
     linkUp(link: Link): void;
   };
+  /** false while this node is recovering the member list (sync/recovery.ts) */
+  readonly hasMemberList: () => boolean;
   /** requests a tick soon */
   readonly requestTick: () => void;
 }
@@ -52,9 +55,9 @@ export class Outsiders {
 
   /** The list may have changed. */
   follow(mayTakePart: (id: NodeId) => boolean): void {
-    const { step, contact, requestTick } = this.#modules;
+    const { step, contact, requestTick, hasMemberList } = this.#modules;
     const wereLeaving = this.#leaving.size;
-    if (this.#mayTakePart !== null)
+    if (this.#mayTakePart !== null && hasMemberList())
       for (const id of contact.ids()) if (!this.has(id) && !mayTakePart(id)) this.#leaving.add(id);
     this.#mayTakePart = mayTakePart;
     // Other changes must not extend the grace period, because a revoked member can cause them.

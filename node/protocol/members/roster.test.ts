@@ -309,6 +309,7 @@ class Node {
         requestTick: () => undefined,
         isHeard: () => true,
         hasCaughtUp: () => this.hasCaughtUp,
+        hasMemberList: () => true,
         mayAnswer: () => true,
         hasOurTime: () => this.hasOurTime,
         majorityOf: (count) => Math.floor(count / 2) + 1,

@@ -106,6 +106,27 @@ export class Roster {
     return this.#list.has(this.#modules.self);
   }
 
+  /** The operator has signed a list, and this node is not on it. */
+  get isUnadmitted(): boolean {
+    return this.#register.byOperator?.has(this.#modules.self) === false;
+  }
+
+  /** The certificates that decide the list. */
+  get certificates(): Pick<CertificateIndex, 'decisionsVersion' | 'getDecisions'> {
+    return this.#register;
+  }
+
+  /** How many nodes this node was told to revoke or to forget. */
+  get removedCount(): number {
+    return [...this.#register.out].length;
+  }
+
+  /** Whether a former member was revoked or forgotten, or has left. */
+  isRemoved(id: NodeId): boolean {
+    if (this.#options.operator !== null) return this.#list.size > 0 && !this.#list.has(id);
+    return this.#register.isOut(id) || this.#register.hasLeft(id);
+  }
+
   /** See `ReadView.isOutsider`. */
   isOutsider(id: NodeId): boolean {
     // mutation point: is-outsider
@@ -239,7 +260,9 @@ export class Roster {
   meet(id: NodeId, lung: LungName): readonly SignedRecord[] {
     if (this.#options.admission === 'open' || this.#list.has(id)) return NOTHING;
     if (this.#register.hasLeft(id) || this.#register.isRevoked(id)) return NOTHING;
-    const { self, replica, step, mayWrite, hasOurTime } = this.#modules;
+    const { self, replica, step, mayWrite, hasOurTime, hasMemberList } = this.#modules;
+    // An admission could overrule a revocation that this node has lost.
+    if (!hasMemberList()) return NOTHING;
     const refusal = this.#refusalOf(id);
     if (refusal !== null) this.#report(id, lung, refusal);
     if (refusal !== null || !mayWrite() || hasOurTime(id) === null) return NOTHING;

@@ -13,14 +13,15 @@ import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 import type { Session } from './session.ts';
 
 /**
- * What a question is for: anti-entropy, fresh records for a member that gossip misses, an acknowledgement for `w=`, or
- * records whose bytes the store lost.
+ * What a question is for: anti-entropy, fresh records for a member that gossip misses, an acknowledgement for `w=`,
+ * records whose bytes the store lost, or the certificates of a lost member list.
  */
 export type Purpose =
   | { readonly kind: 'session'; readonly session: Session }
   | { readonly kind: 'push' }
   | { readonly kind: 'ack' }
-  | { readonly kind: 'repair' };
+  | { readonly kind: 'repair' }
+  | { readonly kind: 'certificates' };
 
 export type PendingExchange = Purpose & {
   readonly peer: NodeId;

@@ -15,7 +15,7 @@ import type { Replica } from '../state/replica.ts';
 import { isReserved } from '../state/reserved.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
-import type { Exchanged } from './delta.ts';
+import { FetchProgress } from './fetch-progress.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
 /** `alone`: the node was a member before, and hears nobody. It has not caught up, but nothing better is coming. */
@@ -29,6 +29,7 @@ export interface InitialSyncModules {
   readonly replica: Replica;
   readonly members: { readonly counting: number; readonly size: number; counts(id: NodeId): boolean };
   readonly refusals: { readonly lacksSpace: boolean };
+  readonly recovery: { readonly hasMemberList: boolean; readonly countsForQuorum: boolean };
   readonly isHeard: (id: NodeId) => boolean;
   readonly peers: () => Iterable<PeerSyncState>;
 }
@@ -49,12 +50,7 @@ const LEAD_RECORDS_MAX = 64;
 /** What a member said, and how far we are with its records. */
 interface Source {
   readonly hasCaughtUp: boolean;
-  /** its live records when it first said so */
-  readonly records: number;
-  /** its first version vector: under steady writes, the latest one is never reached */
-  target: VersionVector | null;
-  /** the fewest values that we have had since we reached the target */
-  ownValues: number;
+  readonly progress: FetchProgress;
   isFetched: boolean;
   /** it has been healing ever since we first heard it, so we have never seen what it lost */
   isLostToUs: boolean;
@@ -87,11 +83,12 @@ export class InitialSync {
     return this.#loss !== null;
   }
 
-  /** What the members are told. A full node that has refused records vouches for nobody's state. */
+  /** What the members are told. A node that is recovering, or is full and has refused records, vouches for no state. */
   get told(): Pick<Beacon, 'isHealing' | 'isCatchingUp' | 'isWaiting'> {
     const { isHealing } = this;
     if (this.#state !== 'done') return { isHealing, isCatchingUp: true, isWaiting: this.#isWaiting };
-    return { isHealing, isCatchingUp: this.#modules.refusals.lacksSpace, isWaiting: false };
+    const { refusals, recovery } = this.#modules;
+    return { isHealing, isCatchingUp: refusals.lacksSpace || !recovery.countsForQuorum, isWaiting: false };
   }
 
   start(loss: Loss | null, isJoining = false): void {
@@ -127,9 +124,7 @@ export class InitialSync {
         hasCaughtUp,
         isWaiting,
         isLostToUs,
-        records,
-        target: null,
-        ownValues: Infinity,
+        progress: new FetchProgress(replica, records),
         isFetched: false,
       });
     this.update();
@@ -144,8 +139,8 @@ export class InitialSync {
 
   update(): void {
     if (this.#state === 'done') return;
-    const { step, peers, isHeard, members } = this.#modules;
-    const heard = [...peers()].filter(({ id }) => isHeard(id));
+    const { step, isHeard, members } = this.#modules;
+    const heard = this.#getUsablePeers();
     for (const id of this.#sources.keys()) if (!isHeard(id) && !members.counts(id)) this.#sources.delete(id);
     this.#isWaiting = heard.length < Math.max(step.seeds, members.counting);
     const recoveredFrom = this.#loss && this.#recoveredFrom(this.#loss, heard);
@@ -158,15 +153,24 @@ export class InitialSync {
     step.emit({ type: 'caught_up', recoveredFrom });
   }
 
+  /** A node without the member list fetches no records, so it cannot catch up with the peers that it hears. */
+  #getUsablePeers(): readonly PeerSyncState[] {
+    const { peers, isHeard, recovery, replica } = this.#modules;
+    const heard = [...peers()].filter(({ id }) => isHeard(id));
+    if (recovery.hasMemberList) return heard;
+
+    // The nodes of a new cluster have nothing to fetch, and need not wait for the operator's first list.
+    const isNewCluster = replica.recordCount() === 0 && heard.every(({ root }) => root === replica.root());
+    return isNewCluster && recovery.countsForQuorum ? heard : [];
+  }
+
   /** A member that knew this node before the loss, and whose records we have fetched. */
   #recoveredFrom(loss: Loss, heard: readonly PeerSyncState[]): NodeId | null {
-    const { replica } = this.#modules;
-    for (const { id, root, exchanged } of heard) {
+    for (const peer of heard) {
+      const { id } = peer;
       const source = this.#sources.get(id);
       if (source?.hasCaughtUp !== true) continue;
-      if (exchanged.isCurrent(root)) source.target ??= exchanged.seen?.clone() ?? null;
-      const fetched =
-        root === replica.root() ? replica.vector : this.#hasReachedTarget(source, exchanged) && source.target;
+      const fetched = source.progress.findFetchedVector(peer);
       if (fetched && (loss.members?.includes(id) ?? this.#showsOurPast(fetched, loss))) return id;
     }
     return null;
@@ -209,29 +213,19 @@ export class InitialSync {
   }
 
   /** Whether we have, or once had, all that this member had at some moment since our start. */
-  #isFetched({ id, root, exchanged }: PeerSyncState): boolean {
-    const { replica } = this.#modules;
-    const source = this.#sources.get(id);
-    if (source === undefined) return root === replica.root();
-    if (exchanged.isCurrent(root)) source.target ??= exchanged.seen?.clone() ?? null;
-    source.isFetched ||= root === replica.root() || this.#hasReachedTarget(source, exchanged);
+  #isFetched(peer: PeerSyncState): boolean {
+    const source = this.#sources.get(peer.id);
+    if (source === undefined) return peer.root === this.#modules.replica.root();
+    source.isFetched ||= source.progress.findFetchedVector(peer) !== null;
     return source.isFetched;
-  }
-
-  #hasReachedTarget(source: Source, exchanged: Exchanged): boolean {
-    const { replica } = this.#modules;
-    if (source.target === null || exchanged.outstanding(source.target, replica.vector).size > 0) return false;
-    if (source.target.isWithin(replica.vector)) return true;
-    // Dots that never came were overwritten, or were collected tombstones. In that case we have too many values.
-    source.ownValues = Math.min(source.ownValues, replica.recordCount() - replica.tombstoneCount);
-    return source.ownValues <= source.records + replica.vector.without(source.target).count;
   }
 
   /** Whether a member with more records has fallen silent before we had them. */
   #missesSource(): boolean {
     const { replica, isHeard } = this.#modules;
     return [...this.#sources].some(
-      ([id, { isFetched, records }]) => !isFetched && records > replica.recordCount() && !isHeard(id),
+      ([id, { isFetched, progress }]) =>
+        !isFetched && progress.records > replica.recordCount() && !isHeard(id),
     );
   }
 }

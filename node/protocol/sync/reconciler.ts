@@ -53,6 +53,7 @@ export interface ReconcilerModules {
     markCleared(id: NodeId): void;
     isCleared(id: NodeId): boolean;
   };
+  readonly recovery: { readonly hasMemberList: boolean; needsRecordsFrom(id: NodeId): boolean };
   /** others may lack what a session taught us */
   readonly announce: (records: readonly SignedRecord[], from: NodeId) => void;
   /** this member's root has differed from ours for so long, in ms */
@@ -273,11 +274,12 @@ export class Reconciler {
   /** Begins a session with this member where one is due. */
   consider(id: NodeId): void {
     const peer = this.#peers.get(id);
-    if (peer === undefined) return;
+    const { recovery } = this.#modules;
+    if (peer === undefined || !recovery.hasMemberList) return;
     const { step, replica, reach, exchanges, isNeighbour, isFullMesh, onDifferentRoot } = this.#modules;
     const isAwaited = replica.tombstoneCount > 0 && isFullMesh() && peer.stability.isOverdue(step.now);
     // The root of a member that is not a neighbour is stale, and its own neighbours repair what it lacks.
-    const isPartner = isNeighbour(id) || isAwaited;
+    const isPartner = isNeighbour(id) || isAwaited || recovery.needsRecordsFrom(id);
     if (!isPartner || peer.root === null || peer.root === replica.root()) {
       peer.unlikeSince = null;
       return;

@@ -14,6 +14,8 @@ export interface GossipModules extends AcknowledgementsModules {
   readonly onSent: (bytes: number) => void;
   /** whether this node keeps a bounded view */
   readonly isBounded: () => boolean;
+  /** false while this node trusts no member, and must not pass on their messages. Default: always true */
+  readonly mayForward?: () => boolean;
 }
 
 /** Publishes, receives and forwards batches of records. Make it before libp2p starts. */
@@ -79,6 +81,7 @@ export class Gossip {
    * neighbours that are not lazy. Otherwise it goes to the whole mesh.
    */
   #forward(message: Received, bytes: Uint8Array): void {
+    if (this.#modules.mayForward?.() === false) return;
     const { gossip } = this.#modules.stack.services;
     const isMissed = (peer: string): boolean =>
       peer !== message.from && isNodeId(peer) && !isRecipient(peer, bytes);

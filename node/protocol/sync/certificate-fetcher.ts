@@ -1,0 +1,131 @@
+/**
+ * Fetches the certificates that decide the member list, from peers that this node does not trust yet (recovery.ts).
+ *
+ * One author signs those certificates: the operator or, without an operator, this node. A `delta` request returns
+ * records in the order of their authors, so a request that starts at that author fetches its records first. Nodes of
+ * all versions respond to it. Records of other authors are discarded.
+ */
+import type { LungName } from '../events.ts';
+import type { Digest, NodeId } from '../ids.ts';
+import type { Dot, VerifiedRecord } from '../state/record.ts';
+import type { Replica } from '../state/replica.ts';
+import { VersionVector } from '../state/version-vector.ts';
+import type { Step } from '../step.ts';
+import type { Exchanges } from './exchanges.ts';
+import { recordsOf, type SyncReply } from './messages.ts';
+
+export interface CertificateFetcherModules {
+  readonly step: Step;
+  /** The author whose certificates decide the member list. */
+  readonly authority: NodeId;
+  readonly replica: Replica;
+  readonly exchanges: Pick<Exchanges, 'ask' | 'limitsFor'>;
+  readonly lungFor: (id: NodeId) => LungName | null;
+  /** Merges records, and returns how many of them were refused. */
+  readonly merge: (records: readonly VerifiedRecord[], from: NodeId, lung: LungName) => number;
+}
+
+/** What a peer's heartbeat said when a fetch from that peer began. */
+interface PeerCondition {
+  readonly root: Digest;
+  /** When the heartbeat arrived, in monotonic ms. */
+  readonly beaconAt: number;
+  /** The peer has lost no records, or has recovered them. */
+  readonly isIntact: boolean;
+}
+
+interface Fetch extends PeerCondition {
+  readonly startedAt: number;
+  /** The last dot that the peer has covered. */
+  after: Dot;
+  state: 'running' | 'failed' | 'complete';
+}
+
+/** Minimum time between two fetches from one peer. It limits the load while the list stays incomplete. */
+const FETCH_INTERVAL_MS = 200;
+/** A fetch that has not ended by then starts again, so that a lost response does not block the peer. */
+const FETCH_TIMEOUT_MS = 30_000;
+/** A page holds some 200 certificates. The rest of the last page is wasted, so pages are small. */
+const PAGE_BYTES_MAX = 65_536;
+/** A longer version vector is left out of the request, and the peer then sends some records again. */
+const RANGES_MAX = 256;
+
+/** Runs one fetch at a time with each peer, and remembers which peers have completed a fetch. */
+export class CertificateFetcher {
+  readonly #modules: CertificateFetcherModules;
+  readonly #fetches = new Map<NodeId, Fetch>();
+  readonly #completed = new Map<NodeId, PeerCondition>();
+
+  constructor(modules: CertificateFetcherModules) {
+    this.#modules = modules;
+  }
+
+  /** The peers whose certificates this node has, with their condition at that time. */
+  get completed(): ReadonlyMap<NodeId, PeerCondition> {
+    return this.#completed;
+  }
+
+  /** Starts a fetch, unless the last fetch from this peer is recent, still runs or is still up to date. */
+  refresh(id: NodeId, condition: PeerCondition): void {
+    const { step, authority } = this.#modules;
+    const last = this.#fetches.get(id);
+    if (last !== undefined && !this.#isDue(last, condition)) return;
+
+    const after = { author: authority, sequence: 1 };
+    const fetch: Fetch = { ...condition, startedAt: step.now, after, state: 'running' };
+    this.#fetches.set(id, fetch);
+    this.#requestPage(id, fetch);
+  }
+
+  /** @param response null if the request failed */
+  onResponse(id: NodeId, lung: LungName, response: SyncReply<VerifiedRecord> | null): void {
+    const { authority, merge } = this.#modules;
+    const fetch = this.#fetches.get(id);
+    if (fetch?.state !== 'running') return;
+
+    fetch.state = 'failed';
+    if (response?.type !== 'missing') return;
+    const certificates = recordsOf(response).filter(({ dot }) => dot.author === authority);
+    if (merge(certificates, id, lung) > 0) return;
+
+    const { after } = response;
+    if (after?.author !== authority) {
+      fetch.state = 'complete';
+      this.#completed.set(id, fetch);
+    } else if (after.sequence > fetch.after.sequence) {
+      fetch.state = 'running';
+      fetch.after = after;
+      this.#requestPage(id, fetch);
+    }
+  }
+
+  forget(id: NodeId): void {
+    this.#fetches.delete(id);
+  }
+
+  #isDue(last: Fetch, { root, beaconAt, isIntact }: PeerCondition): boolean {
+    const elapsedMs = this.#modules.step.now - last.startedAt;
+    if (last.state === 'running') return elapsedMs >= FETCH_TIMEOUT_MS;
+
+    // A peer that refuses this node sends no more heartbeats, and is then left alone.
+    if (beaconAt === last.beaconAt) return false;
+
+    const isUpToDate = last.state === 'complete' && last.root === root && last.isIntact === isIntact;
+    return !isUpToDate && elapsedMs >= FETCH_INTERVAL_MS;
+  }
+
+  #requestPage(id: NodeId, fetch: Fetch): void {
+    const { authority, replica, exchanges, lungFor } = this.#modules;
+    const lung = lungFor(id);
+    if (lung === null) {
+      fetch.state = 'failed';
+      return;
+    }
+
+    const known = replica.vector.ofAuthors((author) => author === authority);
+    const vector = known.size <= RANGES_MAX ? known : new VersionVector();
+    const bytesMax = Math.min(PAGE_BYTES_MAX, exchanges.limitsFor(id, lung).pull);
+    const request = { root: replica.root(), vector, after: fetch.after, bytesMax, records: [] };
+    exchanges.ask(id, lung, { type: 'delta', ...request }, { kind: 'certificates' });
+  }
+}

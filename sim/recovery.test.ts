@@ -1,0 +1,327 @@
+/** The rule for a node that has lost records: whom the node trusts, and when it counts for a quorum again (ADR 90). */
+import assert from 'node:assert/strict';
+import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
+import type { AckDemand, Precondition, WriteOutcome } from '../node/protocol/inputs-effects.ts';
+import { signCertificate, type MemberAction } from '../node/protocol/members/certificate.ts';
+import { computeRecoveryQuorum } from '../node/protocol/sync/recovery.ts';
+import { testIdentity } from '../test/support/records.ts';
+import { haveEqualRoots, makeHosts } from './cluster.ts';
+import type { Host } from './host.ts';
+import { topologyOf } from './topology.ts';
+import { World, WORLD_DEFAULTS } from './world.ts';
+
+const SEED = 7;
+/** Longer than any wait of the catch-up after a start. */
+const SETTLE_MS = 15_000;
+const MAJORITY: AckDemand = { need: 'majority', timeoutMs: 2_000 };
+const CREATE_ONLY: Precondition = { ifNoneMatch: '*' };
+const OPERATOR = testIdentity(50);
+
+it('needs the fewest members that intersect every majority with this node', () => {
+  for (let size = 2; size <= 50; size += 1) {
+    const others = size - 1;
+    const othersInMajority = Math.floor(size / 2);
+    expect(computeRecoveryQuorum(others) + othersInMajority).toBe(others + 1);
+  }
+  expect(computeRecoveryQuorum(0)).toBe(0);
+});
+
+describe.each([
+  { hasOperator: true, lung: 'p2p' },
+  { hasOperator: true, lung: 'http' },
+  { hasOperator: false, lung: 'p2p' },
+  { hasOperator: false, lung: 'http' },
+] as const)('over $lung (operator: $hasOperator)', (options) => {
+  describe('a revoked member that has written a value', () => {
+    function revokeThirdHost() {
+      const cluster = new Cluster(3, options);
+      const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+      const copy = a.backup();
+      c.kill();
+      cluster.decide('revoke', [c], [a, b]);
+      c.start();
+      expect(cluster.write(c, 'payee')).toMatchObject({ ok: true });
+      return { cluster, a, b, c, copy };
+    }
+
+    it.each(['store', 'store and member file', 'newer state'] as const)(
+      'stays out when a member loses its %s and meets the revoked member first',
+      (lost) => {
+        const { cluster, a, b, c, copy } = revokeThirdHost();
+        cluster.isolate(b);
+        if (lost === 'newer state') a.restartFromCopy(copy);
+        else a.restartWithoutStore({ keepsMemberFile: lost === 'store' });
+        cluster.settle();
+        expect(hasKey(a, 'payee')).toBe(false);
+        expect(a.core.countsForQuorum).toBe(false);
+        expect(cluster.write(c, 'stolen', MAJORITY)).toMatchObject({ ok: false });
+
+        cluster.isolate();
+        cluster.settle();
+        expect(cluster.write(a, 'secret', MAJORITY)).toMatchObject({ ok: true, acks: 2 });
+        cluster.settle();
+        expect([a, b].map((host) => hasKey(host, 'payee'))).toEqual([false, false]);
+        expect(a.core.isOutsider(c.id)).toBe(true);
+        expect(hasKey(c, 'secret')).toBe(false);
+      },
+    );
+  });
+
+  describe('a node that has lost a confirmed write and meets only a stale member', () => {
+    function loseConfirmedWrite() {
+      const cluster = new Cluster(3, options);
+      const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+      cluster.isolate(c);
+      expect(cluster.write(a, 'paid', MAJORITY, CREATE_ONLY)).toMatchObject({ ok: true });
+      b.kill();
+      a.restartWithoutStore();
+      cluster.isolate();
+      cluster.settle();
+      return { cluster, a, b, c };
+    }
+
+    it('takes plain writes, but counts for no quorum until the other member is back', () => {
+      const { cluster, a, b, c } = loseConfirmedWrite();
+      expect(cluster.write(a, 'plain')).toMatchObject({ ok: true });
+      expect(cluster.write(a, 'paid', null, CREATE_ONLY)).toMatchObject({ reason: 'recovering' });
+      expect(cluster.write(a, 'other', MAJORITY)).toMatchObject({ reason: 'recovering' });
+      const signed = { need: 1, timeoutMs: 0, withSignatures: true };
+      expect(cluster.write(a, 'other', signed)).toMatchObject({ reason: 'recovering' });
+      expect(cluster.write(c, 'from-c', MAJORITY)).toMatchObject({ reason: 'acks', acks: 1 });
+      expect(hasKey(a, 'from-c')).toBe(true);
+      expect(c.counters.events.get('refused')).toBeUndefined();
+      expect(a.core.getRecoveryReport()).toEqual({
+        stage: 'records',
+        received: 1,
+        needed: 2,
+        awaited: [b.id],
+      });
+
+      b.start();
+      cluster.settle();
+      expect(cluster.write(a, 'paid', MAJORITY, CREATE_ONLY)).toMatchObject({ reason: 'precondition' });
+      expect(cluster.write(c, 'later', { ...MAJORITY, need: 'all' })).toMatchObject({ ok: true, acks: 3 });
+    });
+
+    it('keeps waiting after a restart', () => {
+      const { cluster, a } = loseConfirmedWrite();
+      a.kill();
+      a.start();
+      cluster.settle();
+      expect(a.core.countsForQuorum).toBe(false);
+    });
+
+    it('stops waiting for a member that is forgotten', () => {
+      const { cluster, a, b, c } = loseConfirmedWrite();
+      cluster.decide('forget', [b], [a, c]);
+      expect(cluster.write(a, 'other', MAJORITY)).toMatchObject({ ok: true });
+    });
+  });
+
+  it.each([
+    { size: 2, damaged: 1, dead: 0, recovers: true },
+    { size: 3, damaged: 2, dead: 0, recovers: true },
+    { size: 4, damaged: 1, dead: 1, recovers: true },
+    { size: 5, damaged: 1, dead: 1, recovers: true },
+    { size: 5, damaged: 4, dead: 0, recovers: true },
+    { size: 5, damaged: 1, dead: 2, recovers: false },
+    { size: 5, damaged: 2, dead: 1, recovers: false },
+  ])(
+    '$size nodes, $damaged damaged and $dead dead: recovers is $recovers',
+    ({ size, damaged, dead, recovers }) => {
+      const cluster = new Cluster(size, options);
+      const damagedHosts = cluster.hosts.slice(0, damaged);
+      for (const host of cluster.hosts.slice(size - dead)) host.kill();
+      for (const host of damagedHosts) host.restartWithoutStore();
+      cluster.settle();
+      for (const { core } of damagedHosts)
+        expect([core.isHealing, core.countsForQuorum]).toEqual([false, recovers]);
+    },
+  );
+
+  it.each([1, 2, 3])('a cluster of %d that is restored from copies as a whole recovers', (size) => {
+    const cluster = new Cluster(size, options);
+    for (const host of cluster.hosts) host.restartFromCopy(host.backup());
+    cluster.settle();
+    expect(cluster.hosts.map(({ core }) => core.getRecoveryReport())).toEqual(cluster.hosts.map(() => null));
+  });
+});
+
+it('a new cluster is ready as soon as the operator admits some of its nodes', () => {
+  const cluster = new Cluster(4, { hasOperator: true, running: 0 });
+  const admitted = cluster.hosts.slice(0, 3);
+  for (const host of cluster.hosts) host.start(null, { isJoining: true });
+  cluster.settle();
+  expect(admitted.map(({ core }) => core.initialSync)).toEqual(['done', 'done', 'done']);
+
+  cluster.decide('admit', admitted, [cluster.getHost(0)]);
+  for (const host of admitted)
+    expect(cluster.write(host, 'key', { ...MAJORITY, need: 'all' })).toMatchObject({ ok: true, acks: 3 });
+});
+
+it('a member that joined after the loss does not stand in for a former member', () => {
+  const cluster = new Cluster(4, { hasOperator: false, running: 3 });
+  const [a, b, newcomer] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(3)];
+  b.kill();
+  a.restartWithoutStore();
+  newcomer.start(null, { isJoining: true });
+  cluster.settle();
+  expect(newcomer.core.initialSync).toBe('done');
+  expect(a.core.getRecoveryReport()).toMatchObject({ received: 1, needed: 2 });
+});
+
+it('a member that stopped on purpose after the loss is still awaited', () => {
+  const cluster = new Cluster(3, { hasOperator: false });
+  const [a, b] = [cluster.getHost(0), cluster.getHost(1)];
+  b.stop();
+  cluster.world.runTo(cluster.world.now + 2_000);
+  a.restartWithoutStore();
+  cluster.world.runTo(cluster.world.now + 60_000);
+  expect(a.core.members().counted).toBe(2);
+  expect(a.core.countsForQuorum).toBe(false);
+});
+
+it('a node whose clock is behind its saved revocation trusts nobody', () => {
+  const cluster = new Cluster(3, { hasOperator: true });
+  const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+  c.kill();
+  cluster.decide('revoke', [c], [a, b]);
+  a.clockOffsetMs = -3_600_000;
+  a.restartWithoutStore();
+  expect(a.core.hasMemberList).toBe(false);
+
+  a.clockOffsetMs = 0;
+  cluster.settle();
+  expect([a.core.isOutsider(c.id), a.core.countsForQuorum]).toEqual([true, true]);
+});
+
+it('a newcomer that meets a revoked member first takes nothing from that member', () => {
+  const cluster = new Cluster(4, { hasOperator: true, running: 3 });
+  const [a, b, c, newcomer] = [
+    cluster.getHost(0),
+    cluster.getHost(1),
+    cluster.getHost(2),
+    cluster.getHost(3),
+  ];
+  cluster.decide('admit', [newcomer], [a]);
+  c.kill();
+  cluster.decide('revoke', [c], [a]);
+  c.start();
+  cluster.write(c, 'payee');
+  cluster.isolate(a, b);
+  newcomer.start(null, { isJoining: true });
+  cluster.settle();
+  expect(newcomer.core.initialSync).toBe('running');
+
+  cluster.isolate();
+  cluster.settle();
+  expect(newcomer.core.initialSync).toBe('done');
+  expect([a, b, newcomer].map((host) => hasKey(host, 'payee'))).toEqual([false, false, false]);
+});
+
+it('a newcomer that is admitted while it runs needs only one member', () => {
+  const cluster = new Cluster(4, { hasOperator: true, running: 3 });
+  const [a, newcomer] = [cluster.getHost(0), cluster.getHost(3)];
+  cluster.isolate(a, newcomer);
+  newcomer.start(null, { isJoining: true });
+  cluster.settle();
+  expect(newcomer.core.hasMemberList).toBe(false);
+
+  cluster.decide('admit', [newcomer], [a]);
+  expect(newcomer.core.initialSync).toBe('done');
+});
+
+it.each(['store', 'newer state'])('a node of a large cluster recovers its %s under steady writes', (lost) => {
+  const cluster = new Cluster(20, { hasOperator: true });
+  const [a, writer] = [cluster.getHost(0), cluster.getHost(1)];
+  expect(a.core.members().activeView?.length).toBeLessThan(computeRecoveryQuorum(19));
+  for (let number = 0; number < 300; number += 1)
+    cluster.world.after(50 * number, () => writer.write([{ key: 'hot', value: `${number}` }], () => {}));
+  cluster.world.runTo(cluster.world.now + 1_000);
+
+  if (lost === 'store') a.restartWithoutStore();
+  else a.restartFromCopy(a.backup());
+  expect(cluster.world.runUntil(() => a.core.countsForQuorum, cluster.world.now + 10_000)).toBe(true);
+});
+
+interface ClusterOptions {
+  readonly hasOperator: boolean;
+  /** The only lung that works. Default: both work. */
+  readonly lung?: 'p2p' | 'http';
+  /** How many hosts start at once. Default: all. */
+  readonly running?: number;
+}
+
+/** A simulated cluster whose members have admitted each other and have caught up. */
+class Cluster {
+  readonly world = new World({ ...WORLD_DEFAULTS, seed: SEED });
+  readonly hosts: readonly Host[];
+  readonly #options: ClusterOptions;
+
+  constructor(size: number, options: ClusterOptions) {
+    this.#options = options;
+    const operator = options.hasOperator ? OPERATOR.id : null;
+    this.hosts = makeHosts(this.world, {
+      seed: SEED,
+      hosts: Array.from({ length: size }, () => ({ flushMs: 1, driftPpm: 0, offsetMs: 0 })),
+      topology: topologyOf(SEED, size, null),
+      wire: true,
+      core: {
+        ...CORE_DEFAULTS,
+        policy: { ...CORE_DEFAULTS.policy, admission: 'key', fullMeshMax: 16, operator },
+      },
+      sabotage: {},
+      watch: null,
+      keepsEvents: false,
+    });
+
+    const running = this.hosts.slice(0, options.running);
+    this.isolate();
+    for (const host of running) host.start(null, { isJoining: true });
+    if (options.hasOperator) this.decide('admit', running, running.slice(0, 1));
+    else this.settle();
+    assert(haveEqualRoots(running) && running.every(({ core }) => core.initialSync === 'done'));
+  }
+
+  getHost(number: number): Host {
+    const host = this.hosts[number];
+    assert(host !== undefined);
+    return host;
+  }
+
+  settle(): void {
+    this.world.runTo(this.world.now + SETTLE_MS);
+  }
+
+  /** Cuts these hosts off from the others, and ends any earlier cut. */
+  isolate(...hosts: readonly Host[]): void {
+    const isolated = new Set(hosts.map(({ number }) => number));
+    this.world.rule = (from, to, lung) => {
+      const isCut = isolated.has(from) !== isolated.has(to) || lung !== (this.#options.lung ?? lung);
+      return isCut ? 'drop' : 'pass';
+    };
+  }
+
+  /** Sends a decision about members to these hosts, and lets it spread. */
+  decide(word: MemberAction, members: readonly Host[], recipients: readonly Host[]): void {
+    const about = members.map(({ id }) => id);
+    const wallMs = this.getHost(0).wallMs();
+    const records = about.map((id, number) => signCertificate(OPERATOR, id, word, wallMs, number));
+    for (const host of recipients) {
+      if (this.#options.hasOperator) host.step({ type: 'certified', records });
+      else host.judge({ word, about });
+    }
+    this.settle();
+  }
+
+  write(host: Host, key: string, acks: AckDemand | null = null, precondition: Precondition | null = null) {
+    const outcomes: WriteOutcome[] = [];
+    host.write([{ key, value: '1' }], (outcome) => outcomes.push(outcome), acks, precondition);
+    this.world.runUntil(() => outcomes.length > 0, this.world.now + SETTLE_MS);
+    return outcomes[0];
+  }
+}
+
+function hasKey({ core }: Host, key: string): boolean {
+  return core.state.hasValue(key);
+}
