@@ -113,6 +113,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       throw new StorageCorruptError({ serial: null, detail: `${stateDir}: ${summaryOf(lost)}` });
 
     const saved = readSavedMembers(stateDir);
+    if (saved?.isCopy === true) renewIncarnation(stateDir);
     const hasLostRecords = lost.length > 0 || saved?.isCopy === true || isRecovering(stateDir);
     const recovery = hasLostRecords && !acceptsLoss ? beginRecovery(stateDir, saved) : null;
     const authority = config.operator ?? identity.id;

@@ -9,6 +9,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
@@ -84,7 +85,7 @@ it('an operator may accept the loss: it is recorded, and the permission counts o
   expect(await node.ended(BUDGET_MS)).toBe(3);
 }, 60_000);
 
-it('has a new incarnation after each loss, and keeps it over a restart', async () => {
+it('has a new incarnation after each loss and in a copy, and keeps it over a restart', async () => {
   const { node, env, stateDir, url } = await filled();
   const runAndReadIncarnation = async (): Promise<unknown> => {
     node.start(env);
@@ -106,7 +107,16 @@ it('has a new incarnation after each loss, and keeps it over a restart', async (
   const first = await runAndReadIncarnation();
   expect([typeof first, await runAndReadIncarnation()]).toEqual(['string', first]);
   loseStore();
-  expect(await runAndReadIncarnation()).not.toBe(first);
+  const second = await runAndReadIncarnation();
+  expect(second).not.toBe(first);
+
+  // The node recognises a copy by the creation time of its key, which not every file system keeps.
+  const { birthtimeNs, ctimeNs } = statSync(stateDir, { bigint: true });
+  if (birthtimeNs === 0n || birthtimeNs === ctimeNs) return;
+  cpSync(stateDir, `${stateDir}.copy`, { recursive: true });
+  rmSync(stateDir, { recursive: true });
+  renameSync(`${stateDir}.copy`, stateDir);
+  expect(await runAndReadIncarnation()).not.toBe(second);
 }, 60_000);
 
 it('a store without a mark is marked, and its loss is noticed from then on', async () => {
