@@ -103,7 +103,7 @@ it(
 );
 
 it(
-  'reuses its keys while a node stays dead, and says so when the nodes are full of something else',
+  'reuses its keys while a node stays dead',
   async () => {
     await startLedger();
     const north = getProcess('north-1');
@@ -118,7 +118,15 @@ it(
     await restart(getProcess('south-1'));
     await until(async () => (await readNorthHead(getProcess('south-1'))).sequence === settledCount);
     await expectSoundAudit();
+  },
+  TEST_MS,
+);
 
+it(
+  'names the cause when its nodes are full',
+  async () => {
+    await startLedger();
+    const north = getProcess('north-1');
     await fillNodes();
     await until(async () => {
       await north.pay([createTransfer(north)], 500);
