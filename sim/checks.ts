@@ -6,9 +6,11 @@ import type { Input, WriteOutcome } from '../node/protocol/inputs-effects.ts';
 import type { CoreOptions } from '../node/protocol/defaults.ts';
 import type { LatticeEvent } from '../node/protocol/events.ts';
 import type { Digest, NodeId, RecordId } from '../node/protocol/ids.ts';
+import { isExpiry } from '../node/protocol/state/expiry.ts';
 import type { SignedRecord, VerifiedRecord } from '../node/protocol/state/record.ts';
 import { CausalHistory } from './causal-history.ts';
 import type { DiskImage } from './disk.ts';
+import { checkEndedValue, checkExpiryTime } from './expiry-checker.ts';
 import { ModeChecker } from './mode-checker.ts';
 import { EPOCH_MS, type Host, type HostWatch } from './host.ts';
 import { compareShown, covers, isWrittenAnew, knows, mustLive, RecordLog } from './record-log.ts';
@@ -58,9 +60,12 @@ export class Checks implements HostWatch {
   readonly #options: CheckOptions;
   /** hosts that were restored from a backup: they may have forgotten something */
   readonly #restored = new Set<number>();
+  /** hosts whose revocation has begun: no tombstone waits for them */
+  readonly #revoked = new Set<number>();
   /** by host: how far its clock was ever ahead */
   readonly #aheadMs = new Map<number, number>();
   #restores = 0;
+  #clockMoves = 0;
   /** each root that a host ever had, with the checksum of its records, and the reverse */
   readonly #checksums = new Map<Digest, bigint>();
   readonly #roots = new Map<bigint, Digest>();
@@ -103,6 +108,7 @@ export class Checks implements HostWatch {
 
   /** The clock of a host was moved. */
   clockMoved(host: Host): void {
+    this.#clockMoves += 1;
     this.#noteClock(host);
     this.#modeChecker.clockMoved(host, this.#world.now);
   }
@@ -112,6 +118,7 @@ export class Checks implements HostWatch {
     for (const record of put) {
       this.#checkStamp(host, record);
       this.#checkContext(host, record);
+      this.#checkExpiry(host, record);
       const other = this.#log.add(record, host.number, EPOCH_MS + this.#world.now);
       if (this.#doubled.has(dotOf(record))) this.#log.excuse(record.id, 'signed-twice');
       else if (other !== null)
@@ -154,6 +161,22 @@ export class Checks implements HostWatch {
     }
   }
 
+  /** Call this when a write is requested. @returns a function that checks when the acknowledged records expire */
+  expectLifetime(host: Host, ttlMs: number | undefined): (outcome: Write) => void {
+    const requestedAtMs = host.wallMs();
+    const clockMoves = this.#clockMoves;
+
+    return ({ written }) => {
+      // If a clock has jumped meanwhile, the time from which the host counted is unknown.
+      const countedFromMs = clockMoves === this.#clockMoves ? requestedAtMs : -Infinity;
+      for (const { version } of written) {
+        const logged = this.#log.find(version as RecordId);
+        const violation = logged && checkExpiryTime(logged.record, ttlMs, countedFromMs);
+        if (violation !== null) return this.fail('safety', 'P1', violation);
+      }
+    };
+  }
+
   fact(key: string, value: string, id: RecordId): void {
     this.#facts.set(key, { value, id });
   }
@@ -175,6 +198,11 @@ export class Checks implements HostWatch {
     this.#membersOf.delete(host.number);
     this.#history.restore(host.id, backup.records.values());
     this.#log.wipe(host.number, new Set([...backup.records.values()].map(({ id }) => id)));
+  }
+
+  /** Call this before the first member is told to revoke the host. */
+  revoking(host: Host): void {
+    this.#revoked.add(host.number);
   }
 
   /** Checks that the host rejected a forged record. */
@@ -270,6 +298,8 @@ export class Checks implements HostWatch {
       const logged = this.#log.find(id);
       const isExcused = logged?.isWiped === true || logged?.excuse === 'signed-twice';
       if (isExcused || this.#deletes.has(key)) continue;
+      // The tombstone of an expiry was checked when it was written.
+      if (this.#log.of(key).some(({ record }) => isExpiry(record))) continue;
       const view = host.core.state.get(key);
       const values = view === null ? [] : [view.winner, ...view.siblings].map((record) => record.value);
       if (!values.includes(value)) return this.fail('safety', 'P1', `${key} was acknowledged and is lost`);
@@ -311,6 +341,19 @@ export class Checks implements HostWatch {
     }
   }
 
+  /** P1: an expiry ends only values whose time has come. */
+  #checkExpiry(host: Host, record: SignedRecord): void {
+    const isNewExpiry =
+      isExpiry(record) && record.dot.author === host.id && this.#log.find(record.id) === null;
+    if (!isNewExpiry) return;
+
+    const latestClockMs = EPOCH_MS + this.#world.now + this.#noteClock(host).aheadMs;
+    for (const ended of this.#log.expected(record.key)) {
+      const violation = covers(record, ended) ? checkEndedValue(ended, latestClockMs) : null;
+      if (violation !== null) return this.fail('safety', 'P1', `on host ${host.number}, ${violation}`);
+    }
+  }
+
   /** P5: a tombstone is collected only after every member has seen it; else its value could come back. */
   #checkCollected(host: Host, record: VerifiedRecord): void {
     const { isFullMesh, core } = this.#options;
@@ -320,6 +363,7 @@ export class Checks implements HostWatch {
     const without = this.#hosts().find(
       (one) =>
         !this.#restored.has(one.number) &&
+        !this.#revoked.has(one.number) &&
         !this.#hasOrReplaced(one, record.id) &&
         !one.core.state.vector.has(record.dot),
     );

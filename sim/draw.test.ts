@@ -3,6 +3,7 @@ import { endOf, type Step } from './schedule.ts';
 import { readSchedule, writeSchedule } from './schedule-file.ts';
 
 const SEEDS = Array.from({ length: 300 }, (_, i) => i + 1);
+const SCHEDULES = SEEDS.map((seed) => draw(seed));
 
 describe('a drawn schedule', () => {
   it('is the same for the same seed, and another for another', () => {
@@ -17,7 +18,7 @@ describe('a drawn schedule', () => {
 
   it('lets everything happen to somebody, and nothing after the end of the safety phase', () => {
     const done = new Set<Step['do']>();
-    for (const { steps, options } of SEEDS.map((seed) => draw(seed))) {
+    for (const { steps, options } of SCHEDULES) {
       for (const step of steps) {
         done.add(step.do);
         const isFault = !['facts', 'share', 'delete'].includes(step.do);
@@ -44,7 +45,7 @@ describe('a drawn schedule', () => {
   });
 
   it('puts back the disks of fewer than half of the hosts, each from a backup made before', () => {
-    for (const { steps, options } of SEEDS.map((seed) => draw(seed))) {
+    for (const { steps, options } of SCHEDULES) {
       const restores = steps.flatMap((step) => (step.do === 'kill' && step.backup !== null ? [step] : []));
       expect(2 * new Set(restores.map(({ host }) => host)).size).toBeLessThan(options.nodes);
       for (const { backup, at } of restores) {

@@ -4,8 +4,16 @@
  */
 import type { LungName } from '../node/protocol/events.ts';
 import type { Paths } from './faults.ts';
+import { drawNumberText, drawText, drawTtlMs, TTL_MAX_MS } from './generated-values.ts';
 import { below, pick, rngOf, type Rng } from './rng.ts';
-import { FORGERIES, LIES, type Schedule, type ScheduleOptions, type Step } from './schedule.ts';
+import {
+  FORGERIES,
+  KEY_TEXT_BYTES_MAX,
+  LIES,
+  type Schedule,
+  type ScheduleOptions,
+  type Step,
+} from './schedule.ts';
 import { neighbourhood, topologyOf } from './topology.ts';
 import { WORLD_DEFAULTS, type Quality } from './world.ts';
 
@@ -57,6 +65,16 @@ const EPISODE_MS = 4_000;
 const REVOKING_MAX = 9;
 /** A clock this far off is refused by the others. */
 const FAR_MS = 60_000;
+/** Offset of the seed of the generated values. No other random stream of any run starts from such a seed. */
+const VALUE_STREAM = 2 ** 50;
+/** The shares of a run's writes that have a time-to-live. A run without any keeps all its facts for the last checks. */
+const TTL_SHARES = [0, 0.1, 0.1, 0.5];
+/** Values that expire while they spread, values that expire during later faults, and any values. */
+const TTL_RANGES_MS = [
+  { min: 1, max: 1_000 },
+  { min: 1, max: 60_000 },
+  { min: 1, max: TTL_MAX_MS },
+];
 
 /** A random schedule. The same seed and wishes give the same schedule. */
 export function draw(seed: number, wishes: DrawOptions = NO_WISHES): Schedule {
@@ -66,7 +84,8 @@ export function draw(seed: number, wishes: DrawOptions = NO_WISHES): Schedule {
   const drawn = drawOptions(rng, seed, nodes, wishes);
   const common = drawSteps(rng, drawn, wishes.writesPerSecond ?? pick(rng, WRITES_PER_SECOND));
   const rare = rngOf(seed * 4 + 1);
-  const steps = withLoad(withEpisodes(common, rare, drawn), rare);
+  const plainSteps = withLoad(withEpisodes(common, rare, drawn), rare);
+  const steps = addGeneratedValues(plainSteps, rngOf(seed * 4 + VALUE_STREAM));
   const isRevoking = nodes <= REVOKING_MAX && wishes.fullMeshMax === null && chance(rare, 0.15);
   const isSlow = steps.some((step) => step.do === 'clock');
   const options = {
@@ -222,6 +241,22 @@ function drawWrites(
     } else steps.push({ do: 'delete', at, host, fact: 0 });
   }
   return steps;
+}
+
+/** Gives each write a generated key and number, and some writes a time-to-live. */
+function addGeneratedValues(steps: readonly Step[], rng: Rng): readonly Step[] {
+  const ttlShare = pick(rng, TTL_SHARES);
+  const sharedKeyTexts = Array.from({ length: SHARED_KEYS + 1 }, () => drawText(rng, KEY_TEXT_BYTES_MAX));
+
+  return steps.map((step) => {
+    if (step.do !== 'facts' && step.do !== 'share') return step;
+
+    const sharedKeyText = step.do === 'share' ? sharedKeyTexts[step.key] : undefined;
+    const keyText = sharedKeyText ?? drawText(rng, KEY_TEXT_BYTES_MAX);
+    const numberText = drawNumberText(rng);
+    const expiry = chance(rng, ttlShare) && { ttlMs: drawTtlMs(rng, pick(rng, TTL_RANGES_MS)) };
+    return { ...step, keyText, numberText, ...expiry };
+  });
 }
 
 function drawWait(rng: Rng, isSmall: boolean) {

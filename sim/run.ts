@@ -6,6 +6,7 @@
 import { CORE_DEFAULTS, type CoreOptions } from '../node/protocol/defaults.ts';
 import { Checks, type Violation } from './checks.ts';
 import { allIn, haveEqualRoots, makeHosts } from './cluster.ts';
+import { checkOverdueValues } from './expiry-checker.ts';
 import { ScheduleRunner } from './schedule-runner.ts';
 import { Faults } from './faults.ts';
 import type { Host, PlantedBugs } from './host.ts';
@@ -142,6 +143,8 @@ class Run {
 
     this.#convergedMs = this.#converge(this.#hosts, 'all');
     if (this.#world.isHalted) return;
+    this.#awaitExpiries();
+    if (this.#world.isHalted) return;
     this.#world.runTo(this.#world.now + SETTLE_MS);
     // Hosts collect tombstones at slightly different times, so the roots may differ briefly.
     const isSettled = (): boolean =>
@@ -154,11 +157,25 @@ class Run {
       this.#revoke(this.#hosts.slice(0, -i), this.#hosts.at(-i));
   }
 
+  /** P2: once all hosts are connected, every value ends whose time has passed on all clocks. */
+  #awaitExpiries(): void {
+    const world = this.#world;
+    const [first] = this.#hosts;
+    if (first === undefined) return;
+
+    const dueAtMs = Math.min(...this.#hosts.map((host) => host.wallMs()));
+    const findViolation = (): string | null => checkOverdueValues(first, dueAtMs);
+    world.pollUntil(() => findViolation() === null, world.now + this.#schedule.options.budgetMs, RETRY_MS);
+    const violation = findViolation();
+    if (violation !== null && !world.isHalted) this.#checks.fail('liveness', 'P2', violation);
+  }
+
   /** P6: after the members have revoked a host, no new write passes between them in either direction. */
   #revoke(members: readonly Host[], revoked: Host | undefined): void {
     const [world, [member]] = [this.#world, members];
     if (revoked === undefined || member === undefined) return;
     const { budgetMs } = this.#schedule.options;
+    this.#checks.revoking(revoked);
     const countsIt = ({ core }: Host): boolean => core.members().counted > members.length;
     const told = (): boolean => {
       for (const host of members.filter(countsIt)) host.judge({ word: 'revoke', about: [revoked.id] });

@@ -1,6 +1,7 @@
 /** A schedule in a file: JSON, checked as strictly as anything that comes from outside. */
 import { z } from 'zod';
-import { FORGERIES, LIES, type Schedule } from './schedule.ts';
+import { TTL_MAX_MS } from './generated-values.ts';
+import { FORGERIES, KEY_TEXT_BYTES_MAX, LIES, type Schedule } from './schedule.ts';
 
 const HOSTS_MAX = 20_000;
 const STEPS_MAX = 1_000_000;
@@ -32,10 +33,25 @@ const wait = z.strictObject({
 });
 
 const base = { id: z.int().min(0), at: ms };
+const writeValues = {
+  keyText: z
+    .string()
+    .refine(
+      (text) => text.isWellFormed() && Buffer.byteLength(text) <= KEY_TEXT_BYTES_MAX,
+      'is no part of a key',
+    )
+    .optional(),
+  numberText: z
+    .string()
+    .regex(/^-?(0|[1-9]\d{0,30})(\.\d{1,30})?(e[+-]?\d{1,3})?$/)
+    .optional(),
+  ttlMs: z.int().min(1).max(TTL_MAX_MS).optional(),
+};
 const lasting = { ...base, forMs: ms };
 const step = z.discriminatedUnion('do', [
   z.strictObject({
     ...base,
+    ...writeValues,
     do: z.literal('facts'),
     host,
     count: z.int().min(1).max(100_000),
@@ -43,7 +59,7 @@ const step = z.discriminatedUnion('do', [
     bytes: z.int().min(0).max(60_000),
     wait: wait.nullable(),
   }),
-  z.strictObject({ ...base, do: z.literal('share'), hosts, key: z.int().min(0) }),
+  z.strictObject({ ...base, ...writeValues, do: z.literal('share'), hosts, key: z.int().min(0) }),
   z.strictObject({ ...base, do: z.literal('delete'), host, fact: z.int().min(0) }),
   z.strictObject({ ...lasting, do: z.literal('cut'), paths }),
   z.strictObject({ ...lasting, do: z.literal('delay'), paths, byMs: ms }),

@@ -11,7 +11,7 @@ import type { Faults } from './faults.ts';
 import { forgedBatch } from './forgery.ts';
 import type { Host } from './host.ts';
 import { impostorOf } from './impostor.ts';
-import type { Forgery, Schedule, Step, Wait } from './schedule.ts';
+import type { Forgery, Schedule, Step, Wait, WriteValues } from './schedule.ts';
 import { Wire } from './wire.ts';
 import type { Quality, World } from './world.ts';
 
@@ -20,6 +20,13 @@ export interface ScheduleRunnerModules {
   readonly hosts: readonly Host[];
   readonly faults: Faults;
   readonly checks: Checks;
+}
+
+/** What a write stores under its key. */
+interface Content {
+  /** JSON text */
+  readonly value: string;
+  readonly ttlMs?: number;
 }
 
 /** Delay between cutting a lung and the test write. It covers the failover (budget 1.5 s) and backed-off polls. */
@@ -68,17 +75,7 @@ export class ScheduleRunner {
 
   /** Writes unique facts in one batch; `done` is called if it is acknowledged. */
   write(host: Host, keys: readonly string[], value: string, wait: Wait | null, done?: () => void): void {
-    const { checks } = this.#modules;
-    const { restores } = checks;
-    this.#written += keys.length;
-    const entries = keys.map((key) => ({ key, value }));
-    const answered = (outcome: WriteOutcome): void => {
-      if (!outcome.ok) return;
-      checks.acknowledge(host, outcome, restores, wait);
-      for (const { key, version } of outcome.written) checks.fact(key, value, version as RecordId);
-      done?.();
-    };
-    host.write(entries, answered, wait);
+    this.#writeFacts(host, keys, { value }, wait, done);
   }
 
   #perform(step: Step): void {
@@ -87,10 +84,13 @@ export class ScheduleRunner {
       case 'facts':
         return this.#facts(step);
       case 'share':
-        for (const number of step.hosts) this.#share(this.#host(number), `shared/${step.key}`, step.id);
+        for (const number of step.hosts) this.#share(this.#host(number), step);
         return;
-      case 'delete':
-        return this.#delete(this.#host(step.host), factKey(step.fact, 0));
+      case 'delete': {
+        const fact = this.#schedule.steps.find(({ id }) => id === step.fact);
+        if (fact?.do === 'facts') this.#delete(this.#host(step.host), factKey(fact, 0));
+        return;
+      }
       case 'cut':
         return this.#until(step.forMs, faults.cut(step.paths));
       case 'delay':
@@ -140,11 +140,13 @@ export class ScheduleRunner {
 
   // ── writes ───────────────────────────────────────────────────────────────────────────────────────────────────────
 
-  #facts({ id, host: number, count, gapMs, bytes, wait }: Step & { readonly do: 'facts' }): void {
-    const host = this.#host(number);
-    const keys = Array.from({ length: count }, (_, i) => factKey(id, i));
+  #facts(step: Step & { readonly do: 'facts' }): void {
+    const { count, gapMs, bytes, wait } = step;
+    const host = this.#host(step.host);
+    const keys = Array.from({ length: count }, (_, i) => factKey(step, i));
     const write = (batch: readonly string[]): void => {
-      if (host.isUp) this.write(host, batch, JSON.stringify(`${batch[0]} ${'x'.repeat(bytes)}`), wait);
+      const content = createContent(`${batch[0]} ${'x'.repeat(bytes)}`, step);
+      if (host.isUp) this.#writeFacts(host, batch, content, wait);
     };
     if (gapMs === 0) return write(keys);
     keys.forEach((key, i) =>
@@ -152,13 +154,39 @@ export class ScheduleRunner {
     );
   }
 
-  #share(host: Host, key: string, id: number): void {
+  #writeFacts(
+    host: Host,
+    keys: readonly string[],
+    content: Content,
+    wait: Wait | null,
+    done?: () => void,
+  ): void {
+    const { checks } = this.#modules;
+    const { restores } = checks;
+    const checkLifetimes = checks.expectLifetime(host, content.ttlMs);
+    this.#written += keys.length;
+    const entries = keys.map((key) => ({ key, ...content }));
+    const answered = (outcome: WriteOutcome): void => {
+      if (!outcome.ok) return;
+      checks.acknowledge(host, outcome, restores, wait);
+      checkLifetimes(outcome);
+      for (const { key, version } of outcome.written) checks.fact(key, content.value, version as RecordId);
+      done?.();
+    };
+    host.write(entries, answered, wait);
+  }
+
+  #share(host: Host, step: Step & { readonly do: 'share' }): void {
     if (!host.isUp) return;
     this.#written += 1;
     const { checks } = this.#modules;
     const { restores } = checks;
-    host.write([{ key, value: `"${id} of ${host.number}"` }], (outcome: WriteOutcome) => {
-      if (outcome.ok) checks.acknowledge(host, outcome, restores, null);
+    const checkLifetimes = checks.expectLifetime(host, step.ttlMs);
+    const key = `${step.keyText ?? ''}shared/${step.key}`;
+    host.write([{ key, ...createContent(`${step.id} of ${host.number}`, step) }], (outcome: WriteOutcome) => {
+      if (!outcome.ok) return;
+      checks.acknowledge(host, outcome, restores, null);
+      checkLifetimes(outcome);
     });
   }
 
@@ -275,6 +303,13 @@ function patience({ latencyMs, loss, reorder }: Quality): number {
   return Math.round(20 * latencyMs[1] * (reorder > 0 ? 3 : 1)) + (loss > 0 ? 2_000 : 0);
 }
 
-function factKey(step: number, i: number): string {
-  return `fact/${step}/${i}`;
+function factKey({ id, keyText = '' }: Step & { readonly do: 'facts' }, i: number): string {
+  return `${keyText}fact/${id}/${i}`;
+}
+
+/** @param label makes the value unique */
+function createContent(label: string, { numberText, ttlMs }: WriteValues): Content {
+  const labelText = JSON.stringify(label);
+  const value = numberText === undefined ? labelText : `[${labelText},${numberText}]`;
+  return ttlMs === undefined ? { value } : { value, ttlMs };
 }

@@ -62,20 +62,32 @@ export interface Wait {
   readonly timeoutMs: number;
 }
 
+/** A key has at most 512 bytes, and the numbers that make it unique need the rest. */
+export const KEY_TEXT_BYTES_MAX = 490;
+
+/** What a write step writes. Without these fields, a step has a plain key and a plain value that never expires. */
+export interface WriteValues {
+  /** Any Unicode text. The keys of the step begin with it. */
+  readonly keyText?: string;
+  /** The JSON text of a number that is a part of each value. */
+  readonly numberText?: string;
+  readonly ttlMs?: number;
+}
+
 /** A step keeps its `id` when other steps are removed. */
 export type Step = { readonly id: number; readonly at: number } &
   /** `count` unique facts, one every `gapMs`; with 0, in one batch */
   (
-    | {
+    | (WriteValues & {
         readonly do: 'facts';
         readonly host: number;
         readonly count: number;
         readonly gapMs: number;
         readonly bytes: number;
         readonly wait: Wait | null;
-      }
+      })
     /** each of the hosts writes the same key in the same moment */
-    | { readonly do: 'share'; readonly hosts: readonly number[]; readonly key: number }
+    | (WriteValues & { readonly do: 'share'; readonly hosts: readonly number[]; readonly key: number })
     /** deletes the first fact of that step, if this host knows it */
     | { readonly do: 'delete'; readonly host: number; readonly fact: number }
     | { readonly do: 'cut'; readonly forMs: number; readonly paths: Paths }
@@ -126,7 +138,10 @@ export type Lie = (typeof LIES)[number];
 export function describeStep(step: Step): string {
   const { id, at, do: name, ...rest } = step;
   const facts = Object.entries(rest)
-    .map(([key, value]) => `${key}=${typeof value === 'object' ? JSON.stringify(value) : String(value)}`)
+    .map(([key, value]) => {
+      const needsQuotes = typeof value === 'object' || key === 'keyText';
+      return `${key}=${needsQuotes ? JSON.stringify(value) : String(value)}`;
+    })
     .join(' ');
   return `${String(Math.round(at)).padStart(7)} ms  #${id} ${name} ${facts}`;
 }

@@ -14,10 +14,14 @@ export const PAGE_SIZE = 3;
 export const LARGE = '+';
 /** A label with this ending stands for a value of exactly the greatest size. */
 export const LARGEST = '#';
+/** In a label, this sign is followed by the JSON text of a number that the value contains. */
+export const NUMBER = '=';
 const VALUE_BYTES_MAX = 65_536;
 
 /** Each write has a label of its own. The history has only the label; the node gets this value. */
 export function valueOf(label: string): Json {
+  const [, numberText] = label.split(NUMBER);
+  if (numberText !== undefined) return { label, number: Number(numberText) };
   if (label.endsWith(LARGEST))
     return { label, text: '.'.repeat(VALUE_BYTES_MAX - JSON.stringify({ label, text: '' }).length) };
   if (!label.endsWith(LARGE)) return label;

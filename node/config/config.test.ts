@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { CODE_POINT } from '../../test/support/code-point.ts';
+import { CODE_POINT } from '../../sim/code-point.ts';
 import { CLUSTER_KEY as KEY, OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { inspectConfig, loadConfig } from './config.ts';
 import { checkConfig } from './check.ts';

@@ -1,6 +1,6 @@
 import dotenv from 'dotenv';
 import fc from 'fast-check';
-import { CODE_POINT } from '../../test/support/code-point.ts';
+import { CODE_POINT } from '../../sim/code-point.ts';
 import { readEnvFile, type EnvFile } from './env-file.ts';
 import { volume } from '../../test/support/volume.ts';
 

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { CODE_POINT } from '../../test/support/code-point.ts';
+import { CODE_POINT } from '../../sim/code-point.ts';
 import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { call } from '../../test/support/http-client.ts';

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { CODE_POINT } from '../../test/support/code-point.ts';
+import { CODE_POINT } from '../../sim/code-point.ts';
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
 
 describe('codec', () => {

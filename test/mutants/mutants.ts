@@ -215,6 +215,20 @@ export const MUTANTS: readonly Mutant[] = [
     seedsMax: 10,
     broken: ['P2', 'P4'],
   },
+  {
+    name: 'never ends a time-to-live',
+    point: 'time-of-expiry',
+    code: () => 'const nowMs = 0;',
+    seedsMax: 10,
+    broken: ['P2'],
+  },
+  {
+    name: 'ends a time-to-live early',
+    point: 'time-of-expiry',
+    code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;',
+    seedsMax: 10,
+    broken: ['P1'],
+  },
 ];
 
 export function mutantNamed(name: string): Mutant | null {

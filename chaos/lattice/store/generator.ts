@@ -1,15 +1,17 @@
 /**
  * Random operations on a few hot keys. The kind, the nodes, `w`, the condition, the time-to-live, the size and the
  * credentials are drawn independently, so every combination occurs. The generator waits for no answer and expects
- * nothing: the model judges.
+ * nothing: the model judges. Keys, numbers and times-to-live are generated (sim/generated-values.ts).
  *
  * Keys come in pairs, which a batch and a delete by prefix write together. After some writes a pair is retired, and
  * only read from then on. So the model's bounds stay sharp, and the final state has keys whose last write met a fault.
  *
  * @see https://github.com/etcd-io/etcd/tree/main/tests/robustness/traffic
  */
+import { KEY_BYTES_MAX } from '../../../node/http/schemas.ts';
+import { drawNumberText, drawText, drawTtlMs, TTL_MAX_MS } from '../../../sim/generated-values.ts';
 import { allOrFirstError, oneOf } from '../../plugin.ts';
-import { HOT_PREFIX, LARGE, LARGEST } from '../keys.ts';
+import { HOT_PREFIX, LARGE, LARGEST, NUMBER } from '../keys.ts';
 import type { ClientModules } from '../loops.ts';
 import type { Member, OtherCaller } from '../member.ts';
 import { OBSERVED } from '../observations.ts';
@@ -19,6 +21,9 @@ import type { Written } from './recorder.ts';
 
 /** It outlives every run. */
 export const LONG_TTL_MS = 30 * 86_400_000;
+
+/** A value either expires within seconds or outlives the run, because the final reads need a state that is at rest. */
+const TTL_RANGES_MS = { short: { min: 1, max: 2_000 }, long: { min: LONG_TTL_MS, max: TTL_MAX_MS } };
 
 const HOT_PAIRS = 3;
 /** The life of a pair is drawn between one write and this many. */
@@ -35,13 +40,16 @@ const CHOICES = {
   calls: [[80, 1], [14, 2], [6, 5]],
   w: [[60, 'none'], [18, 'majority'], [14, 'all'], [8, 'number']],
   condition: [[70, 'none'], [17, 'latest'], [5, 'any'], [8, 'absent']],
-  ttlMs: [[78, null], [6, 300], [6, 1_000], [10, LONG_TTL_MS]],
-  size: [[90, ''], [9, LARGE], [1, LARGEST]],
+  ttl: [[78, null], [12, 'short'], [10, 'long']],
+  value: [[60, ''], [30, NUMBER], [9, LARGE], [1, LARGEST]],
   /** whether the call has any caller's token, and not the lab's own */
   isOtherCaller: [[90, false], [10, true]],
   /** whether a read goes to a pair of any age */
   isOld: [[85, false], [15, true]],
 } as const satisfies Record<string, Weighted<unknown>>;
+
+/** Two different keys, in the order of a listing. */
+type KeyPair = readonly [string, string];
 
 interface Pair {
   readonly number: number;
@@ -55,6 +63,8 @@ export class Generator {
   readonly #hot: Pair[];
   /** with their node and `w` */
   readonly #open = new Map<Promise<unknown>, string>();
+  /** by the number of the pair */
+  readonly #keys = new Map<number, KeyPair>();
   #pairs = 0;
 
   constructor(modules: ClientModules) {
@@ -63,7 +73,7 @@ export class Generator {
   }
 
   get hotKeys(): readonly string[] {
-    return this.#hot.flatMap(({ number }) => keysOf(number));
+    return this.#hot.flatMap(({ number }) => this.#getKeys(number));
   }
 
   /** Starts the next calls. */
@@ -114,8 +124,8 @@ export class Generator {
   #read(kind: 'get' | 'list' | 'prove', member: Member, pair: Pair, side: 0 | 1): Promise<unknown> {
     const { recorder, random } = this.#modules;
     const number = this.#draw(CHOICES.isOld) ? Math.floor(random() * this.#pairs) : pair.number;
-    if (kind !== 'list') return recorder[kind](member, keysOf(number)[side]);
-    const keys = [...keysOf(number), ...keysOf(number + 1)];
+    if (kind !== 'list') return recorder[kind](member, this.#getKeys(number)[side]);
+    const keys = [...this.#getKeys(number), ...this.#getKeys(number + 1)];
     const range = { start: prefixOf(number), end: prefixOf(number + 2), reverse: random() < 0.5 };
     return recorder.list(member, range, range.reverse ? keys.toReversed() : keys);
   }
@@ -128,10 +138,12 @@ export class Generator {
     w: Acks | undefined,
   ): Promise<unknown> {
     const { recorder, random } = this.#modules;
-    const keys = keysOf(pair.number);
+    const keys = this.#getKeys(pair.number);
     const key = keys[side];
-    const [ttlMs, size] = [this.#draw(CHOICES.ttlMs), this.#draw(CHOICES.size)];
-    const [acks, ttl] = [w === undefined ? {} : { w }, ttlMs === null ? {} : { ttlMs }];
+    const ending = this.#drawLabelEnding();
+    const acks = w === undefined ? {} : { w };
+    const ttlRange = this.#draw(CHOICES.ttl);
+    const ttl = ttlRange === null ? {} : { ttlMs: drawTtlMs(random, TTL_RANGES_MS[ttlRange]) };
     const condition = this.#drawCondition(pair.puts.filter((one) => one.key === key));
     pair.writesLeft -= 1;
     switch (kind) {
@@ -140,7 +152,7 @@ export class Generator {
           member,
           key,
           { ...acks, ...ttl, ...condition },
-          recorder.label() + size,
+          recorder.label() + ending,
         );
         if (typeof written !== 'string') pair.puts.push({ ...written, key });
         return written;
@@ -150,11 +162,24 @@ export class Generator {
       case 'batch': {
         const deleted = keys.filter(() => random() < 0.2);
         const kept = keys.filter((one) => !deleted.includes(one));
-        return recorder.batch(member, kept, { ...acks, ...ttl, deleted, size });
+        return recorder.batch(member, kept, { ...acks, ...ttl, deleted, ending });
       }
       case 'delete-prefix':
         return recorder.deletePrefix(member, prefixOf(pair.number), keys);
     }
+  }
+
+  /** The ending of a label selects the value that the label stands for. */
+  #drawLabelEnding(): string {
+    const ending = this.#draw(CHOICES.value);
+    return ending === NUMBER ? ending + drawNumberText(this.#modules.random) : ending;
+  }
+
+  /** The keys are drawn at their first use, which may be a listing that comes before the pair's first write. */
+  #getKeys(pair: number): KeyPair {
+    const keys = this.#keys.get(pair) ?? drawKeys(prefixOf(pair), this.#modules.random);
+    this.#keys.set(pair, keys);
+    return keys;
   }
 
   #drawAcks(): Acks | undefined {
@@ -189,6 +214,12 @@ function prefixOf(pair: number): string {
   return `${HOT_PREFIX}${String(pair).padStart(7, '0')}/`;
 }
 
-function keysOf(pair: number): readonly [string, string] {
-  return [`${prefixOf(pair)}a`, `${prefixOf(pair)}b`];
+function drawKeys(prefix: string, random: () => number): KeyPair {
+  const drawKey = (): string => prefix + drawText(random, KEY_BYTES_MAX - prefix.length);
+  const first = drawKey();
+  const second = drawKey();
+
+  if (first === second) return [`${prefix}a`, `${prefix}b`];
+  const isInOrder = Buffer.compare(Buffer.from(first), Buffer.from(second)) < 0;
+  return isInOrder ? [first, second] : [second, first];
 }

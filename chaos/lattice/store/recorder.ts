@@ -17,8 +17,8 @@ export interface WriteOptions {
 }
 
 export interface BatchOptions extends Pick<WriteOptions, 'ttlMs' | 'w'> {
-  /** the ending of its labels, which stands for the size of the values */
-  readonly size?: string;
+  /** the ending of its labels, which selects the values (keys.ts) */
+  readonly ending?: string;
   /** keys that it deletes too */
   readonly deleted?: readonly string[];
 }
@@ -101,9 +101,13 @@ export class Recorder {
     );
   }
 
-  batch(member: Member, keys: readonly string[], { deleted = [], size = '', ...options }: BatchOptions = {}) {
+  batch(
+    member: Member,
+    keys: readonly string[],
+    { deleted = [], ending = '', ...options }: BatchOptions = {},
+  ) {
     const entries = [
-      ...keys.map((key) => [key, this.label() + size] as const),
+      ...keys.map((key) => [key, this.label() + ending] as const),
       ...deleted.map((key) => [key, null] as const),
     ];
     const ttl = options.ttlMs === undefined ? {} : { ttl_ms: options.ttlMs };

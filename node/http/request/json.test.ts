@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
-import { CODE_POINT } from '../../../test/support/code-point.ts';
+import { CODE_POINT } from '../../../sim/code-point.ts';
 import { parseJsonExactly } from './json.ts';
 import { volume } from '../../../test/support/volume.ts';
 

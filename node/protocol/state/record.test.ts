@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
-import { CODE_POINT } from '../../../test/support/code-point.ts';
+import { CODE_POINT } from '../../../sim/code-point.ts';
 import { CodecError } from '../codec.ts';
 import {
   bodyBytesOf,

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { CODE_POINT } from '../../../test/support/code-point.ts';
+import { CODE_POINT } from '../../../sim/code-point.ts';
 import { runToEnd } from '../cooperative-task.ts';
 import { compareStamps } from './clock.ts';
 import { CodecError } from '../codec.ts';

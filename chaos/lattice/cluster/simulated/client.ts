@@ -11,6 +11,7 @@ import {
   type Range,
   type WrittenBatch,
 } from '../../../../client/index.ts';
+import { stringify } from '../../../../client/json.ts';
 import type { LinkStatusResponse, StatusResponse } from '../../../../node/http/schemas.ts';
 import type { WriteEntry, WriteOutcome } from '../../../../node/protocol/inputs-effects.ts';
 import type { LinkHealth } from '../../../../node/protocol/contact/detector.ts';
@@ -108,14 +109,14 @@ export class SimulatedClient implements NodeClient {
       },
       put: (key, value, options?: PutOptions) => {
         const ttlMs = options?.ttlMs;
-        return write({ key, value: JSON.stringify(value), ...(ttlMs !== undefined && { ttlMs }) }, options);
+        return write({ key, value: stringify(value, key), ...(ttlMs !== undefined && { ttlMs }) }, options);
       },
       delete: (key, options?: PutOptions) => write({ key, value: null }, options),
       batch: (entries, options?: PutOptions) =>
         this.#write(
           entries.map((one) => ({
             key: one.key,
-            value: 'value' in one ? JSON.stringify(one.value) : null,
+            value: 'value' in one ? stringify(one.value, one.key) : null,
             ...('ttl_ms' in one && { ttlMs: one.ttl_ms }),
           })),
           options,
