@@ -82,7 +82,7 @@ export interface AssembledNode extends Pick<Lifecycle, 'start' | 'stop'>, Pick<L
 export async function assembleNode(config: Config, host: NodeHost): Promise<AssembledNode> {
   const state = await openState(config, host.logger);
   try {
-    return connect(state, host, await loadTraces(config, state.identity.id));
+    return connect(state, host, await loadTraces(config, state.identity.id, host.logger));
   } catch (error) {
     await state.storage.close();
     throw error;
@@ -111,6 +111,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
     checks: () => conditions.checks,
     certificates: () => settings.config.certificates,
     dropped: () => logger.dropped(),
+    logger,
   });
   const lungs = makeLungs(config, {
     identity,
@@ -128,13 +129,13 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
 
   const events = new EventLog({ logger, clock, metrics, urlOf: (peer) => http.urlOf(peer) });
   const incidents = new Incidents(clock);
+  events.subscribe(({ event }) => incidents.observe(event));
   server.onProblem = (problem, from) => {
     metrics.observeProblem(problem.slug);
     incidents.observeProblem(problem, from);
   };
   const emit = (event: LatticeEvent): void => {
     events.publish(event);
-    incidents.observe(event);
     if (event.type === 'caught_up') endCatchUp().catch((error: unknown) => crash(logger, error));
     if (event.type === 'recovered') finishRecovery().catch((error: unknown) => crash(logger, error));
     // If HTTP reaches the peer again, P2P may work again too.
@@ -338,11 +339,15 @@ function runtimeOptionsOf(
   };
 }
 
-async function loadTraces({ traces, nodeName }: Config, self: NodeId): Promise<Traces | null> {
+async function loadTraces(
+  { traces, nodeName }: Config,
+  self: NodeId,
+  logger: NodeLogger,
+): Promise<Traces | null> {
   const { url, percent } = traces;
   if (url === null) return null;
   const tracing = await import('../observe/traces.ts');
-  return new tracing.Traces({ clock }, { url, share: percent / 100, self, name: nodeName });
+  return new tracing.Traces({ clock, logger }, { url, share: percent / 100, self, name: nodeName });
 }
 
 interface AppParts extends Pick<NodeHost, 'logger' | 'settings' | 'server'> {

@@ -1,6 +1,7 @@
 /** Runs the checks of app/conditions.ts for whoever asks, and logs when a condition begins or ends. */
 import { repeat } from '../system/timers.ts';
 import type { Clock, Condition, Logger } from '../ports.ts';
+import { guardObserver } from './guard.ts';
 
 /** One health check, with the advice that an operator gets when it fails. */
 export interface Check {
@@ -37,7 +38,8 @@ export class ConditionWatch {
   }
 
   start(): void {
-    this.#cancel = repeat(this.#clock, CHECK_EVERY_MS, () => this.#log());
+    const log = guardObserver('condition log', this.#logger, () => this.#log());
+    this.#cancel = repeat(this.#clock, CHECK_EVERY_MS, log);
   }
 
   stop(): void {

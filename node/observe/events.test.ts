@@ -107,7 +107,7 @@ it('continues when a listener fails', () => {
   log.publish({ type: 'forced', mode: null });
   expect(heard).toEqual([1]);
   expect(counted).toEqual([1]);
-  expect(lines.at(-1)).toMatch(/an event listener failed/);
+  expect(lines.at(-1)).toMatch(/could not be recorded/);
 });
 
 it('limits the lines that strangers cause in the log, and still counts every refusal', () => {
@@ -144,7 +144,7 @@ it.each(['metrics', 'log'])(
     log.publish({ type: 'mode', from: 'P2P', to: 'HTTP', reason: 'no gossip for 1000 ms' });
 
     expect(received).toHaveLength(1);
-    expect(errors).toEqual(['an event listener failed']);
+    expect(errors).toEqual([expect.stringContaining('could not be recorded')]);
   },
 );
 

@@ -5,6 +5,7 @@
 import type { Clock, Logger } from '../ports.ts';
 import type { DatedEvent, LatticeEvent, LungName } from '../protocol/events.ts';
 import type { NodeId } from '../protocol/ids.ts';
+import { guardObserver } from './guard.ts';
 
 export interface EventLogModules {
   readonly logger: Logger;
@@ -39,6 +40,10 @@ export class EventLog {
   constructor(modules: EventLogModules, options: EventLogOptions = {}) {
     this.#modules = modules;
     this.#keptMax = options.keptMax ?? 1000;
+    this.#listeners.add(
+      guardObserver('event metrics', modules.logger, (dated) => modules.metrics?.observe(dated)),
+    );
+    this.#listeners.add(guardObserver('event log', modules.logger, (dated) => this.#write(dated)));
   }
 
   publish(event: LatticeEvent): void {
@@ -46,30 +51,21 @@ export class EventLog {
     const dated: DatedEvent = { id: this.#lastId, at: this.#modules.clock.wallMs(), event };
     this.#kept.push(dated);
     if (this.#kept.length > this.#keptMax) this.#kept.shift();
-    this.#notify(() => this.#modules.metrics?.observe(dated), dated);
-    this.#notify(() => this.#write(dated), dated);
-    for (const listener of this.#listeners) this.#notify(listener, dated);
+    for (const listener of this.#listeners) listener(dated);
   }
 
   /** @returns a function that ends the subscription */
   subscribe(listener: (event: DatedEvent) => void): () => void {
-    this.#listeners.add(listener);
+    const guarded = guardObserver('event subscriber', this.#modules.logger, listener);
+    this.#listeners.add(guarded);
     return () => {
-      this.#listeners.delete(listener);
+      this.#listeners.delete(guarded);
     };
   }
 
   /** The kept events, oldest first. */
   recent(): readonly DatedEvent[] {
     return [...this.#kept];
-  }
-
-  #notify(listener: (event: DatedEvent) => void, dated: DatedEvent): void {
-    try {
-      listener(dated);
-    } catch (error) {
-      this.#modules.logger.error('an event listener failed', { error });
-    }
   }
 
   #write(dated: DatedEvent): void {

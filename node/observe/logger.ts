@@ -9,6 +9,7 @@
  */
 import winston from 'winston';
 import type { LogFields, Logger } from '../ports.ts';
+import { guardObserver } from './guard.ts';
 import {
   DROP_REASONS,
   logFile,
@@ -83,12 +84,14 @@ export function createLogger(options: LoggerOptions): NodeLogger {
     format: formatOf(options),
   });
   let isClosed = false;
-  const write =
+  const writeUnguarded =
     (level: Level) =>
     (message: string, fields: LogFields = {}): void => {
       // winston formats a line before it looks at the level.
       if (!isClosed && logger.isLevelEnabled(level)) logger.log({ level, message, fields });
     };
+  const write = (level: Level): Logger[Level] =>
+    guardObserver('log', { error: writeUnguarded('error') }, writeUnguarded(level));
 
   const dropped = SINKS.flatMap((sink) => DROP_REASONS.map((reason) => ({ sink, reason, lines: 0 })));
   const attach = (destination: Destination): Attached => {

@@ -4,8 +4,9 @@
  */
 import { Counter, Gauge, Histogram, Registry, collectDefaultMetrics } from 'prom-client';
 import type { ProblemSlug } from '../errors.ts';
-import type { CountBytes, LatticeApi, NodeStatus, OperatorAction } from '../ports.ts';
+import type { CountBytes, LatticeApi, Logger, NodeStatus, OperatorAction } from '../ports.ts';
 import type { Check } from './condition-watch.ts';
+import { guardObserver } from './guard.ts';
 import type { DroppedLines } from './logger.ts';
 import type { WriteOutcome } from '../protocol/inputs-effects.ts';
 import type { DatedEvent, LinkState, LungName, SyncMode } from '../protocol/events.ts';
@@ -21,6 +22,8 @@ export interface MetricsModules {
   readonly certificates?: () => readonly { readonly setting: string; readonly untilMs: number }[];
   /** log lines that were lost since the start */
   readonly dropped?: () => readonly DroppedLines[];
+  /** reports a value that a metric refuses; absent: the value is dropped silently */
+  readonly logger?: Pick<Logger, 'error'>;
 }
 
 export interface MetricsOptions {
@@ -368,15 +371,29 @@ export class NodeMetrics {
   }
 
   #counter<L extends string>(name: string, help: string, labelNames: readonly L[]): Counter<L> {
-    return new Counter({ name, help, labelNames: [...labelNames], registers: [this.#registry] });
+    const counter = new Counter({ name, help, labelNames: [...labelNames], registers: [this.#registry] });
+    return this.#guard(name, counter, 'inc');
   }
 
   #gauge<L extends string>(name: string, help: string, labelNames: readonly L[]): Gauge<L> {
-    return new Gauge({ name, help, labelNames: [...labelNames], registers: [this.#registry] });
+    const gauge = new Gauge({ name, help, labelNames: [...labelNames], registers: [this.#registry] });
+    return this.#guard(name, gauge, 'set');
   }
 
   #histogram(name: string, help: string, buckets: readonly number[]): Histogram {
-    return new Histogram({ name, help, buckets: [...buckets], registers: [this.#registry] });
+    const histogram = new Histogram({ name, help, buckets: [...buckets], registers: [this.#registry] });
+    return this.#guard(name, histogram, 'observe');
+  }
+
+  /** prom-client throws on a value that it does not accept. A guarded metric drops the value, and logs the error. */
+  #guard<Method extends string, Metric extends Record<Method, (...given: never[]) => void>>(
+    name: string,
+    metric: Metric,
+    method: Method,
+  ): Metric {
+    // The metrics are created before the constructor has stored the modules.
+    const logger: Pick<Logger, 'error'> = { error: (...given) => this.#modules.logger?.error(...given) };
+    return Object.assign(metric, { [method]: guardObserver(name, logger, metric[method].bind(metric)) });
   }
 }
 

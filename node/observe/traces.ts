@@ -31,9 +31,16 @@ import {
   TracerProvider,
   type SpanExporter,
 } from '@opentelemetry/sdk-trace';
-import type { Clock, BatchWriter, WriteAnswer } from '../ports.ts';
+import type { Clock, BatchWriter, Logger, WriteAnswer } from '../ports.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { VERSION } from '../version.ts';
+import { guardObserver } from './guard.ts';
+
+export interface TracesModules {
+  readonly clock: Clock;
+  /** reports a span that could not be recorded */
+  readonly logger?: Pick<Logger, 'error'>;
+}
 
 export interface TracesOptions {
   /** base URL of the receiver; spans go to `/v1/traces` */
@@ -42,6 +49,13 @@ export interface TracesOptions {
   readonly share: number;
   readonly self: NodeId;
   readonly name: string;
+}
+
+type SpanName = 'write' | 'store';
+
+interface SpanPlace {
+  readonly ids?: SpanContext;
+  readonly parent?: SpanContext;
 }
 
 /** Spans that wait to be sent. More are dropped: a trace is not worth a node's memory. */
@@ -58,13 +72,15 @@ const SEND_TIMEOUT_MS = 5_000;
 export class Traces {
   readonly #options: TracesOptions;
   readonly #tracer: Tracer;
+  readonly #record: (name: SpanName, span: SpanOptions, place: SpanPlace) => void;
   readonly #traceparents = new AsyncLocalStorage<string>();
   /** the ids for the span that starts next; null: random ones. The SDK takes ids only from its generator */
   #nextIds: SpanContext | null = null;
   #failure: string | null = null;
 
-  constructor({ clock }: { readonly clock: Clock }, options: TracesOptions) {
+  constructor({ clock, logger }: TracesModules, options: TracesOptions) {
     this.#options = options;
+    this.#record = guardObserver('traces', logger, this.#recordUnguarded.bind(this));
     const random = new RandomIdGenerator();
     const exporter = exporterTo(options.url, clock, (failure) => (this.#failure = failure));
     this.#tracer = new TracerProvider({
@@ -130,11 +146,7 @@ export class Traces {
   }
 
   /** Records a span that ends now: either a root with these `ids`, or a child of `parent`. */
-  #record(
-    name: 'write' | 'store',
-    span: SpanOptions,
-    { ids, parent }: { ids?: SpanContext; parent?: SpanContext },
-  ): void {
+  #recordUnguarded(name: SpanName, span: SpanOptions, { ids, parent }: SpanPlace): void {
     const context = parent === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, parent);
     this.#nextIds = ids ?? null;
     this.#tracer.startSpan(name, span, context).setAttribute('aethel.node', this.#options.name).end();
