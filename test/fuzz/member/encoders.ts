@@ -4,7 +4,7 @@ import type { Message } from '../../../node/lungs/http/noise/message.ts';
 import { isPlainObject } from './boundary-values.ts';
 
 /** Returns the message that is sent in place of the true one. */
-export type MessageFilter = (typeName: string, truth: unknown) => unknown;
+type MessageFilter = (typeName: string, truth: unknown) => unknown;
 
 interface Encoder {
   /** relative to node/ */

@@ -4,7 +4,7 @@ import { isDiscriminator, isPlainObject, type Falsifier, type LieContext } from 
 import { getSignedFields, isRecord } from './record-forger.ts';
 
 /** Names of properties and indices of lists, from the message down to the field. */
-export type FieldPath = readonly (string | number)[];
+type FieldPath = readonly (string | number)[];
 
 export interface Field {
   readonly path: FieldPath;
