@@ -75,7 +75,8 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
   assertNoRestore(given.stateSlots === null ? given.stateDir : join(given.stateSlots, RESTORED_SLOT));
   const { config, slot } = await acquireDirectory(given, logger);
   const { stateDir } = config;
-  const { hadStore, hadIdentity, isJoining, acceptsLoss } = inspectStateDirectory(stateDir);
+  const directory = inspectStateDirectory(stateDir);
+  const { hadStore, hadIdentity, acceptsLoss } = directory;
   // The members may return the lost records, or the operator has given them up.
   const maySetAside = !isAlone(config) || acceptsLoss;
   // A key that was put into an empty directory may have had a store elsewhere.
@@ -134,6 +135,8 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
     const files = [resolve(stateDir, IDENTITY_FILE), storage.file];
     const stateWatch = new StateWatch({ clock: systemClock, logger }, files);
     const isRecoveryOverridden = hasLostRecords && acceptsLoss;
+    // A node that has caught up only with other empty nodes has not joined the cluster yet.
+    const isJoining = directory.isJoining || (!hasLostRecords && core.state.recordCount() === 0);
     const found = {
       loss,
       incarnation,
