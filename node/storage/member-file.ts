@@ -115,5 +115,9 @@ async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return;
 
   const handle = await open(path, 'r');
-  await handle.sync().finally(() => handle.close());
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
 }

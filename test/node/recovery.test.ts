@@ -62,7 +62,10 @@ it.each(volume([DAMAGED_PAGE], [DAMAGED_PAGE, OLD_BACKUP, OLD_DIRECTORY]))(
     await Promise.all([a.node.halt(), b.node.halt()]);
     await lose(a);
     a.node.start(a.env);
-    await until(async () => (await put(c, 'stolen?w=2')).status >= 500 && ((await getId(a)) || null), nodes);
+    await until(
+      async () => (await put(c, 'stolen?w=2&timeout_ms=300')).status >= 500 && ((await getId(a)) || null),
+      nodes,
+    );
     await startAndAwaitReady(b);
     await until(async () => (await put(a, 'secret?w=majority')).status < 300 || null, nodes);
 
