@@ -24,11 +24,21 @@ const CLIENT = { sessionMs: 0, tryMs: 2_000, callMs: 2_000 };
 /** After this, or three times the usual wait, the next node is asked too. Earlier tries would add to an overload. */
 const HEDGE_MS_MIN = 250;
 
+/** A witness that is at none of the URLs is looked for at most this often, although every vote calls it. */
+const LOOK_UP_EVERY_MS = 1_000;
+
+/** `requestedAt` is on the clock of `performance.now()`. */
+type TimedIdentity = Awaited<ReturnType<typeof fetchIdentity>> & { readonly requestedAt: number };
+
 export class Nodes {
   readonly clients: readonly LatticeClient[];
   readonly #options: NodesOptions;
   /** by peer id, as last seen */
   readonly #identified = new Map<string, LatticeClient>();
+  /** by URL: the request for its identity that is under way */
+  readonly #identityRequests = new Map<string, Promise<TimedIdentity>>();
+  /** by URL */
+  readonly #lastIdentities = new Map<string, TimedIdentity>();
   /** the one that answered last */
   #preferred = 0;
   #usualMs = 0;
@@ -43,10 +53,10 @@ export class Nodes {
 
   /** @throws LatticeError if no URL leads to this node now */
   async named(peerId: string): Promise<LatticeClient> {
-    const { urls, token } = this.#options;
+    const { urls } = this.#options;
     const find = async (url: string, i: number): Promise<LatticeClient> => {
       const client = this.clients[i];
-      if (client === undefined || (await fetchIdentity(url, token)).peerId !== peerId)
+      if (client === undefined || (await this.#lookUp(url)).peerId !== peerId)
         throw new Error('another node');
       return client;
     };
@@ -58,10 +68,9 @@ export class Nodes {
 
   /** @throws LatticeError if this node does not report its time now */
   async readClock(peerId: string): Promise<ClockReport> {
-    const { urls, token } = this.#options;
+    const { urls } = this.#options;
     const url = urls[this.clients.indexOf(await this.named(peerId))] ?? '';
-    const requestedAt = performance.now();
-    const { peerId: responder, clock } = await fetchIdentity(url, token);
+    const { peerId: responder, clock, requestedAt } = await this.#requestIdentity(url);
     if (responder !== peerId) this.forget(peerId);
     if (responder !== peerId || clock === null)
       throw new LatticeError(`The witness ${peerId} reports no time.`, 0);
@@ -71,6 +80,7 @@ export class Nodes {
   /** Its URL has led to another node. */
   forget(peerId: string): void {
     this.#identified.delete(peerId);
+    this.#lastIdentities.clear();
   }
 
   /** Asks one node after the other, without waiting long for a slow one. @throws if all fail */
@@ -105,6 +115,28 @@ export class Nodes {
   /** Resolves when this many nodes have the value on disk. @throws LatticeError */
   async put(key: string, value: Json, copies: number): Promise<void> {
     await this.any((client) => client.put(key, value, { w: copies, timeoutMs: CLIENT.callMs }));
+  }
+
+  async #lookUp(url: string): Promise<TimedIdentity> {
+    const last = this.#lastIdentities.get(url);
+    const isRecent = last !== undefined && performance.now() - last.requestedAt < LOOK_UP_EVERY_MS;
+    return isRecent ? last : this.#requestIdentity(url);
+  }
+
+  /** Callers share one request. Otherwise each would open a connection to a node that is already too slow. */
+  #requestIdentity(url: string): Promise<TimedIdentity> {
+    const pending = this.#identityRequests.get(url);
+    if (pending !== undefined) return pending;
+
+    const requestedAt = performance.now();
+    const request = fetchIdentity(url, this.#options.token)
+      .then((identity) => {
+        this.#lastIdentities.set(url, { ...identity, requestedAt });
+        return { ...identity, requestedAt };
+      })
+      .finally(() => this.#identityRequests.delete(url));
+    this.#identityRequests.set(url, request);
+    return request;
   }
 }
 
