@@ -34,7 +34,7 @@ export const OF_TIME = [
   'carried',
   'mode-honesty',
   'mode-traffic',
-  'lungs-recover',
+  'links-recover',
   'writes-recover',
   'health-recovers',
   'pools-recover',

@@ -20,6 +20,11 @@ export const TRANSLATIONS: Translations = {
   'client certificates, and the refusal of clients without TLS, are not checked':
     'certificados de cliente e a recusa de clientes sem TLS não são verificados',
 
+  // faults
+  'aethel backup': 'cópia com aethel backup',
+  'old backup restored': 'backup antigo restaurado',
+  'extra member admitted': 'membro extra admitido',
+
   // claims
   'every running node accepts reads and writes': 'todo nó ativo aceita leituras e escritas',
   'bad input gets a 4xx problem and changes nothing':

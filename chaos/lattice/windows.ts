@@ -127,7 +127,7 @@ export function findRefillDelays(
   );
   return losses.flatMap((loss) =>
     obstacles
-      .filter(({ begunAt, goneAt }) => begunAt <= loss.goneAt && goneAt >= loss.begunAt)
+      .filter(({ begunAt, goneAt }) => begunAt <= loss.recoveredAt && goneAt >= loss.begunAt)
       .map(({ goneAt }) => ({ begunAt: loss.begunAt, goneAt })),
   );
 }

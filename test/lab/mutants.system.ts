@@ -4,19 +4,19 @@
  *
  *     npm run test:system -- lab/mutants [-t TEXT]
  *
- * `CLUSTER` names the backend (default: processes), `SEED` repeats a run, and `SCENARIO` selects one of the gate.
+ * `CLUSTER` names the backend (default: processes), `SEED` repeats a run, and `SCENARIO` selects one scenario.
  */
 import { randomInt } from 'node:crypto';
 import { failedIn } from '../../chaos/plugin.ts';
 import type { Backend, Scenario } from '../../chaos/plugin.ts';
-import { GATE } from '../../chaos/lattice/scenarios/index.ts';
+import { SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
 import { lattice, type Build } from '../../chaos/lattice/target.ts';
 import { withCheckout } from './checkout.ts';
 import { MUTANTS } from './mutants.ts';
 import { playOnce } from './play-once.ts';
 
 const { SCENARIO, CLUSTER = 'processes', SEED = randomInt(2 ** 32) } = process.env;
-const scenarios = GATE.map(({ scenario }) => scenario).filter(({ name }) => name === (SCENARIO ?? name));
+const scenarios = [...SCENARIOS.values()].filter(({ name }) => name === (SCENARIO ?? name));
 const backendOf = ({ backend }: { readonly backend?: Backend }): Backend => backend ?? (CLUSTER as Backend);
 
 describe.each(['processes', 'containers'] as const)('control: the sound node on %s', (backend) => {
@@ -32,17 +32,19 @@ describe('planted bug:', () => {
     for (const mutant of MUTANTS.filter((one) => one.scenario === scenario.name))
       it(`${mutant.name}: fails ${mutant.caughtBy} in ${scenario.name}`, async () => {
         const backend = backendOf(mutant);
-        const run = await withCheckout(mutant, backend, (build) => play(scenario, backend, build));
+        const run = await withCheckout(mutant, backend, (build) =>
+          play(scenario, backend, build, mutant.seed),
+        );
         expect(run).toEqual({ ...run, failed: expect.arrayContaining([mutant.caughtBy]) });
       });
 });
 
-async function play(scenario: Scenario, backend: Backend, build: Build) {
+async function play(scenario: Scenario, backend: Backend, build: Build, seed = Number(SEED)) {
   const { results, directory } = await playOnce({
     target: lattice(build),
     scenario,
     backend,
-    seed: Number(SEED),
+    seed,
   });
   return { verdict: results.verdict, reasons: results.reasons, failed: failedIn(results), directory };
 }

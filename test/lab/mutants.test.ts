@@ -1,5 +1,6 @@
 import { newDirectory } from '../support/directory.ts';
 import { PROMISES } from '../../chaos/lattice/promises.ts';
+import { ALL_PAIRS } from '../../chaos/lattice/pairs/scenarios.ts';
 import { GATE } from '../../chaos/lattice/scenarios/index.ts';
 import { LATTICE } from '../../chaos/lattice/target.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
@@ -9,16 +10,21 @@ import { MUTANTS } from './mutants.ts';
 
 // test/mutants checks that every edit applies and compiles.
 describe('the mutants', () => {
-  it.each(MUTANTS)('name a scenario of the gate, and a checker of their promise in it: $name', (mutant) => {
-    const checkers = GATE.filter(({ scenario }) => scenario.name === mutant.scenario).flatMap(
-      ({ scenario }) => checkersOf(LATTICE, scenario),
-    );
-    const checker = checkers.find(({ name }) => name === mutant.caughtBy);
-    expect(checker).toBeDefined();
-    const promises = mutant.caughtBy === 'limits' ? ['P2'] : [null, ...(checker?.promises ?? [])];
-    // `no-lost-writes` tests P9 in every run with a restart.
-    expect([...promises, ...(mutant.caughtBy === 'no-lost-writes' ? ['P9'] : [])]).toContain(mutant.promise);
-  });
+  it.each(MUTANTS)(
+    'name a scenario of the gate or the pairs, and a checker of their promise in it: $name',
+    (mutant) => {
+      const checkers = [...GATE.map(({ scenario }) => scenario), ...ALL_PAIRS]
+        .filter(({ name }) => name === mutant.scenario)
+        .flatMap((scenario) => checkersOf(LATTICE, scenario));
+      const checker = checkers.find(({ name }) => name === mutant.caughtBy);
+      expect(checker).toBeDefined();
+      const promises = mutant.caughtBy === 'limits' ? ['P2'] : [null, ...(checker?.promises ?? [])];
+      // `no-lost-writes` tests P9 in every run with a restart.
+      expect([...promises, ...(mutant.caughtBy === 'no-lost-writes' ? ['P9'] : [])]).toContain(
+        mutant.promise,
+      );
+    },
+  );
 
   it('break every promise, and have unique names', () => {
     expect(MUTANTS.map(({ promise }) => promise)).toEqual(expect.arrayContaining(Object.keys(PROMISES)));

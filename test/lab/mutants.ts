@@ -1,6 +1,6 @@
 /**
- * Nodes with a planted bug. A lab that passes everything proves nothing: each mutant must fail a scenario of the gate,
- * in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
+ * Nodes with a planted bug. A lab that passes everything proves nothing: each mutant must fail a scenario of the gate
+ * or of the pairs, in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
  */
 import type { Backend } from '../../chaos/plugin.ts';
 import type { PromiseId } from '../../chaos/lattice/promises.ts';
@@ -25,6 +25,8 @@ export interface Mutant extends Changes {
   readonly caughtBy: string;
   /** default: processes */
   readonly backend?: Backend;
+  /** for a bug that needs certain victims, which only most seeds choose; default: any seed */
+  readonly seed?: number;
 }
 
 /** The cipher of libp2p's private network changes nothing. */
@@ -105,7 +107,7 @@ export const MUTANTS: readonly Mutant[] = [
       {
         point: 'merge-request',
         code: () =>
-          "const offered = this.#merge(isPush(message) ? recordsOf(message) : [], 'push', id, lung);",
+          "const merged = this.#merge(isPush(message) ? recordsOf(message) : [], 'push', id, lung);",
       },
     ],
     scenario: 'halves',
@@ -264,6 +266,18 @@ export const MUTANTS: readonly Mutant[] = [
     caughtBy: 'revoked-stays-out',
   },
   {
+    name: 'forgets the revocations with its store',
+    promise: 'P6',
+    edits: [
+      { point: 'saved-certificates', code: () => 'const refused = 0;' },
+      { point: 'newcomer-member-list', code: () => ';' },
+    ],
+    scenario: 'pairs-damage',
+    caughtBy: 'revoked-stays-out',
+    backend: 'containers',
+    seed: 3,
+  },
+  {
     name: 'accepts every cluster key that it ever had',
     promise: 'P6',
     edits: [
@@ -292,7 +306,7 @@ export const MUTANTS: readonly Mutant[] = [
     promise: 'P4',
     edits: [{ point: 'may-poll', code: (it) => `${it} if (detector.failures(id, 'http') > 0) return;` }],
     scenario: 'halves',
-    caughtBy: 'lungs-recover',
+    caughtBy: 'links-recover',
   },
   {
     name: 'keeps its long timeouts for ever after a freeze',
@@ -552,6 +566,15 @@ export const MUTANTS: readonly Mutant[] = [
     edits: [{ point: 'ledger-quorum', code: () => 'return 1;' }],
     scenario: 'ledger',
     caughtBy: 'money-kept',
+  },
+  {
+    name: 'the ledger lets a witness vote that has lost records',
+    promise: null,
+    edits: [{ point: 'ledger-lost-votes', code: () => 'const isCurrent = (_: unknown): boolean => true;' }],
+    scenario: 'pairs-damage',
+    caughtBy: 'money-kept',
+    backend: 'containers',
+    seed: 3,
   },
   {
     name: 'the ledger needs all its witnesses',

@@ -126,11 +126,10 @@ it.each([1, 2, 3, 7, 50])('puts each scenario of the gate into exactly one of %i
     runsOf({ target: LATTICE, backend: 'containers', shard: { index: i + 1, count } }),
   )
     .flat()
-    .flatMap(
-      ({ scenario }) =>
-        scheduleOf({ target: LATTICE, scenario, nodes: 5, seed: 1, rounds: 1, durationMs: null }).chapters ??
-        [],
-    );
+    .flatMap(({ scenario }): readonly { readonly name: string }[] => {
+      const options = { target: LATTICE, scenario, nodes: 5, seed: 1, rounds: 1, durationMs: null };
+      return scheduleOf(options).chapters ?? [scenario];
+    });
   expect(played.map(({ name }) => name)).toEqual(
     gateOn(LATTICE, 'containers').map(({ scenario }) => scenario.name),
   );

@@ -5,7 +5,7 @@ import { FAULT, LAB } from '../../core/history/events.ts';
 import { OBSERVED } from '../observations.ts';
 import {
   healthRecovers,
-  lungsRecover,
+  linksRecover,
   poolsRecover,
   removedKeysStayOut,
   revokedStaysOut,
@@ -16,7 +16,7 @@ const END = 40_000;
 const RECOVERED = { ...LAB.mark.op('recovered'), time: 1_000 };
 const STARVED = starved(0, END);
 
-describe.each([lungsRecover, writesRecover, healthRecovers, poolsRecover])('$name', (checker) => {
+describe.each([linksRecover, writesRecover, healthRecovers, poolsRecover])('$name', (checker) => {
   const createAudit = (problems: { node: string; what: string }[], check = checker.name) => ({
     ...OBSERVED.audit.op({ check, from: RECOVERED.time, problems }),
     time: END,

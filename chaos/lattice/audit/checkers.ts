@@ -7,8 +7,8 @@ import type { PromiseId } from '../promises.ts';
 import { TOO_STARVED, UnstarvedClock } from '../unstarved-clock.ts';
 import { canCountConnections } from './connections.ts';
 
-export const lungsRecover = createLivenessChecker({
-  name: 'lungs-recover',
+export const linksRecover = createLivenessChecker({
+  name: 'links-recover',
   claim: 'after a recovery, every pair of nodes communicates on each lung',
   promise: 'P4',
 });

@@ -10,7 +10,7 @@ import { OBSERVED } from '../observations.ts';
 import { Claim } from '../settings.ts';
 import {
   healthRecovers,
-  lungsRecover,
+  linksRecover,
   poolsRecover,
   removedKeysStayOut,
   revokedStaysOut,
@@ -30,7 +30,7 @@ export const auditWorkload: Workload = {
   // Scenario files of version 2.0 may have this claim. It changes nothing, because its checker always runs.
   claims: { [revokedStaysOut.name]: Claim },
   checkers: () => [
-    lungsRecover,
+    linksRecover,
     writesRecover,
     healthRecovers,
     poolsRecover,
@@ -59,7 +59,7 @@ async function audit(context: Context, healedAt: number): Promise<void> {
   };
 
   await Promise.all([
-    run(lungsRecover, auditLinks),
+    run(linksRecover, auditLinks),
     run(writesRecover, auditWrites),
     run(healthRecovers, auditHealth),
   ]);

@@ -39,6 +39,10 @@ export class Bank {
   readonly env = { AETHEL_OPERATOR_KEY: this.#operator.id };
   readonly #admitted = new Set<string>();
   readonly #admitting = new Serial();
+  /** The pass of `admitNewcomers` that has not begun yet. */
+  #nextAdmission: Promise<void> | null = null;
+  /** The nodes that this pass will check. */
+  readonly #candidates = new Set<Node>();
   #signedAt = 0;
 
   /** The text that `aethel token add` would write. Eight runs of that command take seconds. */
@@ -65,14 +69,20 @@ export class Bank {
 
   /** Call it after each start of a node. It tells all members that run, because any of them may be cut off. */
   admitNewcomers(nodes: readonly Node[]): Promise<void> {
-    return this.#admitting.run(async () => {
+    // Nodes that start together share one pass. Each pass sends a request to every node.
+    for (const node of nodes) this.#candidates.add(node);
+    this.#nextAdmission ??= this.#admitting.run(async () => {
+      const candidates = [...this.#candidates];
+      this.#candidates.clear();
+      this.#nextAdmission = null;
       if (this.#admitted.size === 0) return;
-      const running = nodes.filter(({ state }) => state === 'running');
+      const running = candidates.filter(({ state }) => state === 'running');
       const ids = await Promise.all(running.map((node) => this.#idOf(node)));
       const newcomers = ids.filter((id) => id !== null).filter((id) => !this.#admitted.has(id));
       const members = running.filter((_, i) => this.#admitted.has(ids[i] ?? ''));
       if (newcomers.length > 0) await this.tell('admit', newcomers, members);
     });
+    return this.#nextAdmission;
   }
 
   /** As `aethel member admit`, `revoke` or `forget`. @returns whether one of these nodes has accepted it */

@@ -7,6 +7,8 @@ import type { LatticeCluster, LatticeNode } from '../cluster/cluster.ts';
 export interface Exclusions {
   readonly removedKeys: Buffer[];
   readonly revokedMembers: RevokedMember[];
+  /** Extra members that have joined and are down. The next revocation takes the first of them. */
+  readonly awaitingRevocation: RevokedMember[];
 }
 
 /** A member that was down when the operator revoked it. It keeps its store, its identity and the cluster key. */
@@ -20,7 +22,11 @@ export interface RevokedMember {
 const EXCLUSIONS = new WeakMap<LatticeCluster, Exclusions>();
 
 export function getExclusions(cluster: LatticeCluster): Exclusions {
-  const exclusions = EXCLUSIONS.get(cluster) ?? { removedKeys: [], revokedMembers: [] };
+  const exclusions = EXCLUSIONS.get(cluster) ?? {
+    removedKeys: [],
+    revokedMembers: [],
+    awaitingRevocation: [],
+  };
   EXCLUSIONS.set(cluster, exclusions);
   return exclusions;
 }

@@ -8,7 +8,7 @@ import { failpoint } from './failpoint.ts';
 import { liar } from './liar.ts';
 import { newKey } from './new-key.ts';
 import { p2pPortTaken } from './p2p-port-taken.ts';
-import { revocation } from './revocation.ts';
+import { extraMember, revocation } from './revocation.ts';
 import { scale } from './scale.ts';
 import { upgrade } from './upgrade.ts';
 
@@ -23,6 +23,7 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
   upgrade,
   newKey,
   liar,
+  extraMember,
   revocation,
   p2pPortTaken,
   failpoint,

@@ -23,12 +23,39 @@ import { whyNotOwn } from './own-cluster.ts';
 const JOIN = { everyMs: 250, budgetMs: 180_000 };
 /** A revocation reaches connected members at once, and their grace period for the member ends soon after. */
 const SPREAD = { everyMs: 100, budgetMs: 5_000 };
+const FIRST_WRITE = { everyMs: 250, budgetMs: 15_000 };
 
 /** The proof of a key contains its signed records, in base64. */
 const ProofRecords = z.object({ records: z.array(z.string()) });
 
 /** Numbers the extra members, because revocations may overlap. */
 let extraMemberCount = 0;
+
+/** The cuts of a scenario do not apply to an extra member, so the member would bridge them while it joins. */
+export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
+  name: 'extra-member',
+  label: 'extra member admitted',
+  fields: {},
+  effect: 'none',
+  docs: {
+    does: 'An extra node joins and is killed. The next `revocation` revokes it, and may then overlap a partition.',
+    proof: 'It had a link on each lung and exchanged writes with a member.',
+  },
+  whyNot: whyNotOwn,
+  make(_, cluster) {
+    const checks: Check[] = [];
+    return new StepFault({
+      name: 'extra-member',
+      means: 'an extra member joins, and is killed',
+      inject: async () => {
+        getExclusions(cluster).awaitingRevocation.push(await addExtraMember(cluster, checks));
+      },
+      inForce: async () => checks,
+      lift: async () => undefined,
+      healed: async () => [{ claim: 'the member stays down, so there is nothing to lift', holds: true }],
+    });
+  },
+};
 
 export const revocation: FaultKind<FaultSpec, OwnCluster> = {
   name: 'revocation',
@@ -65,10 +92,15 @@ export async function startRevokedMember(cluster: OwnCluster, revoked: RevokedMe
   const { own, secret } = getKeyPrefixes(revoked);
   await node.start();
   await query(cluster, findRunningNode(cluster), (client) => client.put(`${secret}first`, true));
-  await query(cluster, node, (client) => client.put(`${own}first`, true));
 
-  const response = await query(cluster, node, (client) => client.prove(`${own}first`));
-  const encoded = ProofRecords.safeParse(response?.proof).data?.records ?? [];
+  // A node that has just started may refuse requests for a moment.
+  const writeAndProve = async (): Promise<readonly string[] | null> => {
+    const written = await query(cluster, node, (client) => client.put(`${own}first`, true));
+    if (written?.outcome !== 'ok') return null;
+    const response = await query(cluster, node, (client) => client.prove(`${own}first`));
+    return ProofRecords.safeParse(response?.proof).data?.records ?? null;
+  };
+  const encoded = (await poll(writeAndProve, FIRST_WRITE)) ?? [];
   revoked.records.push(...encoded.map((text) => decodeRecord(Buffer.from(text, 'base64'))));
 }
 
@@ -78,16 +110,10 @@ function createRevocation(cluster: OwnCluster): StepFault {
     name: 'revocation',
     means: 'an extra member joins, is revoked while it is down, and runs again',
     inject: async () => {
-      extraMemberCount += 1;
-      const node = await cluster.startDetached(`revoked${extraMemberCount}`);
-      const seed = Buffer.from(await node.onState('base64 <identity.key'), 'base64');
-      const extra = { node, identity: identityFromSeed(seed), records: [] };
-      await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
-      checks.push(...(await checkMembership(cluster, extra)));
-
-      await node.kill();
+      const extra =
+        getExclusions(cluster).awaitingRevocation.shift() ?? (await addExtraMember(cluster, checks));
       const isRevoked = await revoke(cluster, extra);
-      checks.push({ claim: `${node.name} is revoked`, holds: isRevoked });
+      checks.push({ claim: `${extra.node.name} is revoked`, holds: isRevoked });
       if (!isRevoked) return;
 
       getExclusions(cluster).revokedMembers.push(extra);
@@ -99,6 +125,19 @@ function createRevocation(cluster: OwnCluster): StepFault {
     lift: async () => undefined,
     healed: async () => [{ claim: 'a revocation is permanent, so there is nothing to lift', holds: true }],
   });
+}
+
+/** Lets a node join, and kills it. @param checks gets the evidence that the node was a member */
+async function addExtraMember(cluster: OwnCluster, checks: Check[]): Promise<RevokedMember> {
+  extraMemberCount += 1;
+  const node = await cluster.startDetached(`revoked${extraMemberCount}`);
+  const seed = Buffer.from(await node.onState('base64 <identity.key'), 'base64');
+  const extra = { node, identity: identityFromSeed(seed), records: [] };
+  await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
+  checks.push(...(await checkMembership(cluster, extra)));
+
+  await node.kill();
+  return extra;
 }
 
 /** Shows that everything worked before the revocation that must fail after it. */

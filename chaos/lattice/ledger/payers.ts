@@ -78,8 +78,9 @@ export class Payers {
     const ledger = await Ledger.start({
       cluster,
       issued: ISSUED,
-      checkpointEvery: CHECKPOINT_EVERY,
+      checkpointEvery: Math.ceil(CHECKPOINT_EVERY / slowdown),
       program,
+      hasLowPriority: cluster.backend === 'containers',
       signal,
       died: ({ node, ...death }) => history.add(LAB.died.op(death, node)),
     });
@@ -135,6 +136,19 @@ export class Payers {
     );
   }
 
+  /** Waits until every archive works again. Before that, an audit would lack the entries that wait on the nodes. */
+  async #waitForArchives(): Promise<void> {
+    let alarms: readonly string[] = [];
+    const haveEnded = async (): Promise<true | null> => {
+      const responses = await Promise.all(this.ledger.processes.map((one) => one.ask('/health')));
+      alarms = responses.filter((text) => Reflect.get(Object(jsonOrText(text)), 'alarm') !== undefined);
+      return alarms.length === 0 || null;
+    };
+    const patience = { everyMs: 200, budgetMs: RECOVERY_LIMIT_MS, signal: this.#lab.signal };
+    if ((await poll(haveEnded, { ...patience, time: this.#clock.stopwatch(this.#lab) })) === null)
+      throw new LimitExceededError("the ledger's alarms to end", RECOVERY_LIMIT_MS, alarms.join('; '));
+  }
+
   /** Stops the clients. Each site then spends a whole balance. */
   async finish(): Promise<void> {
     await this.#loops.stop();
@@ -146,6 +160,7 @@ export class Payers {
       await this.recover();
     }
     await this.#untilAgreed();
+    await this.#waitForArchives();
     await this.readLast();
   }
 

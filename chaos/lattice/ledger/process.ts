@@ -3,6 +3,7 @@ import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { appendFileSync, readFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { z } from 'zod';
 import { endOfLog, jsonOrText, NodeStartError, poll, type Death } from '../../plugin.ts';
@@ -17,6 +18,11 @@ export interface ProcessOptions extends Placed {
   readonly args: readonly string[];
   readonly env: NodeJS.ProcessEnv;
   readonly logFile: string;
+  /**
+   * Linux may give each session the same share of the processor as all containers together. Four starting processes
+   * would then starve the nodes that they wait for.
+   */
+  readonly hasLowPriority: boolean;
   readonly died?: ((death: Death) => void) | undefined;
 }
 
@@ -53,6 +59,8 @@ const Answers = z.object({
 });
 
 const SHIFTED_CLOCK = new URL('./shifted-clock.ts', import.meta.url).href;
+/** At this nice value, four sessions weigh about as much as one. */
+const LOW_PRIORITY = '5';
 const START = { everyMs: 100, budgetMs: 60_000 };
 const ANSWER_LIMIT_MS = 5_000;
 
@@ -102,6 +110,9 @@ export class LedgerProcess {
       died?.({ node: this.name, exitCode, said: endOfLog(this.log) });
     });
     await once(child, 'spawn');
+    // Other systems have no such file, and need none.
+    if (this.options.hasLowPriority)
+      await writeFile(`/proc/${child.pid}/autogroup`, LOW_PRIORITY, { flag: 'r+' }).catch(() => undefined);
   }
 
   /** @throws NodeStartError, or the signal's reason */

@@ -24,6 +24,8 @@ export interface LedgerOptions {
   readonly checkpointEvery?: number;
   /** default: this checkout's ledger/main.ts */
   readonly program?: string | undefined;
+  /** see `ProcessOptions`; default false */
+  readonly hasLowPriority?: boolean;
   readonly signal?: AbortSignal;
   /** called for each process that exits unexpectedly */
   readonly died?: (death: Death) => void;
@@ -62,7 +64,7 @@ export class Ledger {
 
   /** A further process, which does not run yet. */
   async add(placed: Placed, nodes: readonly string[]): Promise<LedgerProcess> {
-    const { program = PROGRAM, died } = this.#options;
+    const { program = PROGRAM, died, hasLowPriority = false } = this.#options;
     const { name, site, home } = placed;
     const [port = 0] = await freePorts(1);
     const urls = await Promise.all(nodes.map((node) => this.#link(home, node)));
@@ -72,6 +74,7 @@ export class Ledger {
       ...placed,
       port,
       died,
+      hasLowPriority,
       args: [...args, ...this.#tokenArgs],
       env: this.#env,
       token: readFileSync(path.join(own, 'token'), 'utf8').trim(),

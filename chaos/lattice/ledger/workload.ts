@@ -29,7 +29,7 @@ export function ledgerWorkload(program?: string): Workload {
         if (!('ledger' in claims)) return;
         const why = whyNoLedger(context);
         if (why !== null) throw new ScenarioUnsupportedError(why);
-        const payers = await Payers.start(context, { program });
+        const payers = await Payers.start(context, { program, slowdown: context.pacer.pace.payersSlowdown });
         for (const one of payers.ledger.processes) context.sampled.add(one);
         running = { payers, measure: measurePauses(context, payers) };
         await keepWriting(context, context.members);

@@ -11,11 +11,13 @@ import type { FaultTarget, StateFault } from './state-faults.ts';
 /**
  * - `healthy`: nothing else happens.
  * - `cut-off`: the neighbour runs, but reaches no other node during both faults.
+ * - `minority`: the victim of the second fault and the shared witness are cut off from the rest, and pay alone.
+ *   Then the victim changes sides, so that none of the nodes that it reaches has those payments.
  * - `stale`: the neighbour is down during both faults. When it returns, it and the victim of the second fault reach
  *   only each other for a while. This is the worst company for a node that has to recover.
  */
-export const CIRCUMSTANCES = ['stale', 'cut-off', 'healthy'] as const;
-export type Circumstance = (typeof CIRCUMSTANCES)[number];
+export const CIRCUMSTANCES = ['minority', 'stale', 'cut-off', 'healthy'] as const;
+type Circumstance = (typeof CIRCUMSTANCES)[number];
 
 export interface Pair {
   readonly first: StateFault;
@@ -30,9 +32,9 @@ interface Roles {
 }
 
 /** The cluster works for this long before the first fault, so that a neighbour or a backup misses several payments. */
-const LEAD_MS = 1_500;
-/** A stale neighbour and the second victim are alone for this long after both have started. */
-const MEETING_MS = 5_000;
+const LEAD_MS = 2_500;
+/** How long the second victim stays with nodes that lack its latest records. A refill takes part of that time. */
+const MEETING_MS = { stale: 5_000, minority: 10_000 };
 /** Separates steps in the schedule. A step waits for those before it, however long they really take. */
 const GAP_MS = 50;
 
@@ -61,20 +63,17 @@ export function planPair(pair: Pair, nodes: readonly string[], random: () => num
     ...schedule(second.createSteps(secondTarget), secondAt, secondEnd),
   ];
   if (circumstance === 'cut-off') steps.push(...schedule([createCut(nodes, [neighbour])], beginAt, endAt));
-  if (circumstance === 'stale') {
-    const outage = [
-      { spec: { kind: 'kill', nodes: [neighbour] } },
-      ...createLedgerSteps('kill-ledger', { nodes, runningNodes: nodes }, [neighbour]),
-    ];
-    const meetingEnd = endAt + MEETING_MS;
+  if (circumstance === 'stale' || circumstance === 'minority') {
+    const { shared } = layoutOf(nodes);
+    const separation =
+      circumstance === 'stale' ? createOutage(nodes, neighbour) : [createCut(nodes, [secondVictim, shared])];
+    const meetingCut = createCut(nodes, circumstance === 'stale' ? [secondVictim, neighbour] : [shared]);
+    const unstarvedMs = MEETING_MS[circumstance];
+    const meetingEnd = endAt + unstarvedMs;
     steps.push(
-      ...schedule(outage, beginAt, endAt),
-      ...schedule([createCut(nodes, [secondVictim, neighbour])], cutAt, meetingEnd + GAP_MS),
-      ...schedule(
-        [{ action: 'wait', nodes: [neighbour], fields: { unstarvedMs: MEETING_MS } }],
-        endAt,
-        meetingEnd,
-      ),
+      ...schedule(separation, beginAt, endAt),
+      ...schedule([meetingCut], cutAt, meetingEnd + GAP_MS),
+      ...schedule([{ action: 'wait', nodes: [neighbour], fields: { unstarvedMs } }], endAt, meetingEnd),
     );
   }
   return steps;
@@ -91,6 +90,13 @@ function chooseRoles({ first, second }: Pair, nodes: readonly string[], random: 
   const otherVictims = otherNodes.filter((node) => !bothLoseRecords || node !== layout.shared);
   const firstVictim = random() < 0.5 ? secondVictim : oneOf(otherVictims, random);
   return { firstVictim, secondVictim, neighbour };
+}
+
+function createOutage(nodes: readonly string[], node: string): readonly StepBody[] {
+  return [
+    { spec: { kind: 'kill', nodes: [node] } },
+    ...createLedgerSteps('kill-ledger', { nodes, runningNodes: nodes }, [node]),
+  ];
 }
 
 function createCut(nodes: readonly string[], side: readonly string[]): StepBody {

@@ -53,6 +53,26 @@ describe('all pairs', () => {
     );
   });
 
+  it('lets the victim of each fault leave a minority, whose other node is already cut off from it', () => {
+    fc.assert(
+      fc.property(SEEDS, fc.constantFrom(...ALL_PAIRS), (seed, scenario) => {
+        const [round = []] = planRounds(scenario, seed);
+        const [minority, meeting] = round
+          .filter((step) => step.do === 'fault')
+          .filter(({ spec }) => spec.kind === 'partition');
+        const lastFault = listFaultSteps(round).at(-1);
+        if (minority === undefined || meeting === undefined || lastFault === undefined)
+          throw new Error('no such round');
+
+        const { shared } = layoutOf(LAYOUT.nodes);
+        expect([minority.spec.isolated?.[1], meeting.spec.isolated]).toEqual([shared, [shared]]);
+        expect(meeting.at).toBeLessThan(lastFault.at);
+        expect(endOf(lastFault)).toBeLessThan(endOf(minority));
+        expect(endOf(minority)).toBeLessThan(endOf(meeting));
+      }),
+    );
+  });
+
   it('never takes the records of two witnesses of one site', () => {
     const sites = Object.values(layoutOf(LAYOUT.nodes).witnesses);
     fc.assert(

@@ -11,7 +11,12 @@ import type { Pair } from './pair.ts';
 import { STATE_FAULTS } from './state-faults.ts';
 import type { StateFault } from './state-faults.ts';
 
-const COMMON = { claims: { ledger: true }, settings: { ...LEDGER_SETTINGS, setup: 'bank' } } as const;
+/** A machine with two cores must have time left to start nodes and refill their stores. */
+const CLIENTS = { ...LEDGER_SETTINGS.clients, payersSlowdown: 2.5 };
+const COMMON = {
+  claims: { ledger: true },
+  settings: { ...LEDGER_SETTINGS, clients: CLIENTS, setup: 'bank' },
+} as const;
 
 /** The gate's sample. The seed divides the faults that the cluster supports into pairs, so that each fault occurs. */
 export const pairsSample = scheduled({

@@ -76,6 +76,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
     holdMs: RESTART_MS,
     stops: 'nothing',
     losesRecords: false,
+    prepare: () => [{ spec: { kind: 'extra-member' } }],
     createSteps: () => [{ spec: { kind: 'revocation' } }],
   },
   {

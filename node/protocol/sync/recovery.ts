@@ -138,6 +138,7 @@ export class Recovery {
     this.#startedAtMs = step.wallMs;
     this.#plan = plan;
 
+    // mutation point: saved-certificates
     const refused = merge(savedCertificates, self, 'http');
     if (plan !== null) this.#hasMemberList = plan.isMemberListCurrent && refused === 0;
   }
@@ -145,6 +146,7 @@ export class Recovery {
   /** Call it once, when the roster has read the store. @param isJoining the node has never caught up */
   checkForNewcomer(isJoining: boolean): void {
     const isNewcomer = isJoining || this.#modules.roster.isUnadmitted;
+    // mutation point: newcomer-member-list
     if (this.#hasOperator && isNewcomer) this.#hasMemberList = false;
   }
 
