@@ -75,6 +75,61 @@ it('refuses service after two losses at once, until the operator recovers the si
   expect(world.pay(NORTH_2, 60)).toBe('settled');
 });
 
+describe('a loss after the order `configure`', () => {
+  it('is not restored by the former witnesses, which lack the later votes', () => {
+    const world = new World();
+    const copies = new Map(world.registers);
+    world.isCut = true;
+    world.pay(NORTH, 1);
+    replaceWitnesses(world, ['n1', 'n2', 'n6']);
+    const earlierEntries = new Map(world.published.get('north'));
+    world.down.add('n2');
+    expect(world.pay(NORTH, 99)).toBe('settled');
+
+    // Only n6 still has the payment. A process that starts knows only the witnesses of the genesis at first.
+    world.loseRecords('n1', copies);
+    restartWithoutChain(world, 'n6');
+    world.published.set('north', earlierEntries);
+    world.run(2_000);
+    expect(world.pay(NORTH, 99)).toBeUndefined();
+
+    world.down.clear();
+    world.run(5_000);
+    expect(world.pay(NORTH, 99, 5_000)).toBe('funds-unreachable');
+  });
+
+  it('is not restored by new witnesses that lack the vote for that order', () => {
+    const world = new World();
+    const copies = new Map(world.registers);
+    world.down.add('n5');
+    replaceWitnesses(world, ['n1', 'n5', 'n6']);
+    world.loseRecords('n1', copies);
+    world.down.clear();
+    world.run(8_000);
+
+    // Only n2 has the vote for the order, so n1 and n5 must not decide another first entry.
+    restartWithoutChain(world, 'n2');
+    expect(world.pay(NORTH, 1)).toBeUndefined();
+
+    world.down.clear();
+    world.run(5_000);
+    expect(world.pay(NORTH, 1)).toBe('settled');
+    world.down.add('n5');
+    expect(world.pay(NORTH, 1)).toBe('settled');
+  });
+
+  it('is restored at an idle site, as is a new witness that has lost records before', () => {
+    const world = new World();
+    world.loseRecords('n6');
+    replaceWitnesses(world, ['n1', 'n2', 'n6']);
+    world.run(8_000);
+    world.loseRecords('n2');
+    world.run(8_000);
+    world.down.add('n1');
+    expect(world.pay(NORTH, 1)).toBe('settled');
+  });
+});
+
 it("discards a promise from before a loss when it sees a rival's mark", () => {
   const proposer = new Proposer(() => 0.5);
   const blank: Reading = {
@@ -119,3 +174,18 @@ it('never has two final entries, whenever and however often witnesses lose recor
   }
   expect(votesAfterLoss).toBeGreaterThan(0);
 }, 300_000);
+
+function replaceWitnesses(world: World, witnesses: readonly string[]): void {
+  world.order(NORTH, { type: 'configure', public_key: keyOf('north'), witnesses });
+  world.run(2_000);
+  expect(world.process(NORTH).book?.state.witnesses).toEqual(witnesses);
+}
+
+/** Restarts the processes of the north while only one witness is down, and no other node has the published entries. */
+function restartWithoutChain(world: World, downWitness: string): void {
+  world.published.delete('north');
+  world.down.clear();
+  world.down.add(downWitness);
+  for (const at of [NORTH, NORTH_2]) world.restart(at);
+  world.run(5_000);
+}

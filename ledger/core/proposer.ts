@@ -10,7 +10,7 @@
  * a quorum of them has promised, it writes their newest entry into the lost register. A rival may still hold a vote
  * that the witness has forgotten, so every proposer gives up its ballot when it sees a new mark or a new incarnation.
  *
- * model/register.pml checks all this.
+ * model/register.pml checks all this, for witnesses that do not change.
  *
  * @see Lamport 2001, "Paxos made simple"; Chockler and Malkhi 2005, "Active Disk Paxos"
  * @see Michael, Ports, Sharma and Szekeres 2017, "Recovering shared objects without stable storage"
@@ -229,14 +229,20 @@ export class Proposer {
     this.release();
   }
 
-  /** The calls that bring each register to our ballot and proposal. A witness gets one at a time. */
-  calls(now: number): readonly Call[] {
+  /**
+   * The calls that bring each register to our ballot and proposal. A witness gets one at a time.
+   *
+   * @param mayRestore false: a lost register is only read
+   */
+  calls(now: number, mayRestore = true): readonly Call[] {
     return this.#names.flatMap((name): Call | [] => {
       const acceptor = this.#acceptors.get(name);
       if (acceptor?.calledAt !== null || now < acceptor.retryAt) return [];
-      const write = acceptor.reading === null ? null : this.#writeAfter(name, acceptor.reading);
+      const { reading } = acceptor;
+      const isWritable = reading !== null && (mayRestore || !reading.isLost);
+      const write = isWritable ? this.#writeAfter(name, reading) : null;
       // A lost register is read again and again, because a rival may restore it.
-      if (acceptor.reading?.isLost === false && write === null) return [];
+      if (reading?.isLost === false && write === null) return [];
       acceptor.calledAt = now;
       return { type: 'call', acceptor: name, write };
     });

@@ -184,6 +184,10 @@ export function isRecovery({ operations: [first] }: Entry): boolean {
   return first?.type === 'order' && first.order.type === 'recover';
 }
 
+export function isConfiguration({ operations: [first] }: Entry): boolean {
+  return first?.type === 'order' && first.order.type === 'configure';
+}
+
 export function sum(amounts: readonly number[]): number {
   return amounts.reduce((total, amount) => total + amount, 0);
 }

@@ -8,7 +8,7 @@ import { CLOCK_TOLERANCE_MS, WitnessClocks, type ClockReport, type ClockVerdict 
 import { Draft } from './draft.ts';
 import { propose, type Waiting } from './proposal.ts';
 import { Proposer, type Call, type Reading } from './proposer.ts';
-import { isRecovery } from './schema.ts';
+import { isConfiguration, isRecovery } from './schema.ts';
 import type { Entry, EntryBody, Genesis, SignedOrder, Transfer } from './schema.ts';
 import { channelOf, getFirstIncarnation, quorumOf, type State } from './state.ts';
 
@@ -209,7 +209,7 @@ export class Site {
       this.#work(book, now);
       if (input.type === 'answered' && this.#isBehind(book.state))
         this.#effects.push({ type: 'read', site: this.name });
-      this.#effects.push(...this.proposer.calls(now));
+      this.#effects.push(...this.proposer.calls(now, this.#mayRestore(book.state)));
     }
     return this.#effects.splice(0);
   }
@@ -432,6 +432,17 @@ export class Site {
     if (!proposer.isPrepared || this.#published < book.state.head.sequence) return;
     const entry = unfinished ?? (body && this.#seal(body));
     if (entry !== null) proposer.propose(entry);
+  }
+
+  /**
+   * Whether the other registers have every vote that a lost one may have had. The order `configure` breaks that in two
+   * ways. Former witnesses lack the votes after the order, and a process that is behind still uses them. New witnesses
+   * may lack the vote for the order itself, until they have accepted the entry after it.
+   */
+  #mayRestore({ head }: State): boolean {
+    const { newest } = this.proposer;
+    if (newest === null) return head.sequence === 0;
+    return newest.hash === head.hash || (newest.previous === head.hash && !isConfiguration(newest));
   }
 
   /** A ballot restores lost registers, also without an entry. */
