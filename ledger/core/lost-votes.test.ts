@@ -130,6 +130,22 @@ describe('a loss after the order `configure`', () => {
   });
 });
 
+it('takes a recovery that is repeated with the incarnations that its first try lacked', () => {
+  const world = new World();
+  world.pay(NORTH, 30);
+  for (const witness of ['n1', 'n2']) world.loseRecords(witness);
+  const after = world.process(NORTH).book?.state.head.hash;
+  const recovery = { type: 'recover', after, public_key: keyOf('new'), witnesses: ['n1', 'n2', 'n5'] };
+
+  // An operator who names the witnesses by their peer ids gives this order.
+  world.order(NORTH, recovery);
+  expect(world.pay(NORTH, 1, 5_000)).toBeUndefined();
+
+  world.order(NORTH, { ...recovery, incarnations: Object.fromEntries(world.incarnations) });
+  world.run(2_000);
+  expect(world.pay(NORTH_2, 60)).toBe('settled');
+});
+
 it("discards a promise from before a loss when it sees a rival's mark", () => {
   const proposer = new Proposer(() => 0.5);
   const blank: Reading = {

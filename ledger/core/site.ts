@@ -265,7 +265,7 @@ export class Site {
         this.#gap = input.sequence;
         return;
       case 'answered':
-        return this.proposer.answered(input.acceptor, input.reading, now);
+        return this.proposer.answered(input.acceptor, this.#excuseLoss(input), now);
       case 'clock':
         return this.#clocks.record(input.witness, input.report, now);
       case 'published':
@@ -277,6 +277,21 @@ export class Site {
       case 'tick':
         return this.#tick(now);
     }
+  }
+
+  /**
+   * A repeated order `recover` has the same number, and so the same registers, as a try that has failed. Such a
+   * register counts as blank if the order names the incarnation that its witness has now.
+   */
+  #excuseLoss({ acceptor, reading }: Extract<Input, { type: 'answered' }>): Reading | null {
+    const order = this.#order?.order;
+    if (reading?.isLost !== true || order?.type !== 'recover') return reading;
+
+    const isNamed = Object.entries(order.incarnations ?? {}).some(
+      ([witness, incarnation]) =>
+        acceptor === `${order.number}/${witness}` && incarnation === reading.incarnation,
+    );
+    return { ...reading, isLost: !isNamed };
   }
 
   #tick(now: number): void {
