@@ -40,6 +40,24 @@ it.each([4_000, -4_000])('goes by the witnesses at a process that is off by only
   expect(payAroundDeadline(world)).toEqual(['settled', 'expired']);
 });
 
+it.each([45_000, 100 * YEAR_MS])(
+  'expires nothing at a process whose monotonic clock jumps by %d ms together with its wall clock',
+  (errorMs) => {
+    const world = new World();
+    const transfer = world.transfer(NORTH, 1);
+    world.pay(NORTH, 1, 100);
+    world.clockErrors.set(world.process(NORTH), errorMs);
+    world.monotonicErrors.set(world.process(NORTH), errorMs);
+    world.submit(NORTH, transfer);
+    world.run(2_000);
+    expect(world.outcomeAt(NORTH, transfer.id)).toBeUndefined();
+
+    world.clockErrors.clear();
+    world.run(2_000);
+    expect([world.outcomeAt(NORTH, transfer.id), world.pay(NORTH_2, 1)]).toEqual(['settled', 'settled']);
+  },
+);
+
 it('refuses a clock that a process shares with only one witness', () => {
   const world = new World();
   world.clockErrors.set(world.process(NORTH), 45_000).set('n1', 45_000);

@@ -3,7 +3,8 @@
  * agrees with its own clock, and then it uses the median of all these clocks.
  *
  * A witness's report is kept relative to the monotonic clock. So a jump of the process's wall clock shows at once, and
- * the report of a witness that has died stays usable.
+ * the report of a witness that has died stays usable. A fault of the machine's clock source moves both clocks at once,
+ * and would move the reports with them. So all reports are discarded when the monotonic clock leaps.
  *
  * @see Lamport and Melliar-Smith 1985: if fewer than half of the clocks are wrong, the median is between correct ones
  */
@@ -28,10 +29,19 @@ export type ClockVerdict =
 export const CLOCK_TOLERANCE_MS = 5_000;
 /** A slower response says too little about the time. */
 const ROUND_TRIP_MS_MAX = 2_500;
+/** A process steps several times a second. After a longer gap, it was frozen or its monotonic clock has jumped. */
+const STEP_GAP_MS_MAX = 2_500;
 
 export class WitnessClocks {
   /** by witness: the bounds of its wall clock minus our monotonic clock */
   readonly #leads = new Map<string, { readonly minMs: number; readonly maxMs: number }>();
+  #steppedAt = -Infinity;
+
+  /** Call it at the start of every step, with the monotonic clock. */
+  advance(now: number): void {
+    if (now - this.#steppedAt > STEP_GAP_MS_MAX) this.#leads.clear();
+    this.#steppedAt = now;
+  }
 
   record(witness: string, { earliestMs, latestMs, requestedAt }: ClockReport, now: number): void {
     if (now - requestedAt > ROUND_TRIP_MS_MAX) return;

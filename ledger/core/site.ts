@@ -203,6 +203,7 @@ export class Site {
   /** @param now a monotonic clock, for all waits. @param wallMs since the epoch; the witnesses must confirm it */
   step(input: Input, now: number, wallMs: number): readonly Effect[] {
     this.#wallLeadMs = wallMs - now;
+    this.#clocks.advance(now);
     this.#take(input, now);
     const { book } = this;
     if (book !== undefined && this.#forkedAt === null) {

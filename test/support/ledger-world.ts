@@ -28,6 +28,8 @@ export class World {
   readonly down = new Set<string>();
   /** how far the clock of a process or a witness is ahead, in ms */
   readonly clockErrors = new Map<Site | string, number>();
+  /** how far the monotonic clock of a process has jumped ahead, in ms */
+  readonly monotonicErrors = new Map<Site, number>();
   /** No site reads another's chain. */
   isCut = false;
   /** the share of calls that fail, before or after their effect */
@@ -147,7 +149,7 @@ export class World {
 
   step(process: Site, input: Input): void {
     if (!this.processes.includes(process)) return;
-    for (const effect of process.step(input, this.now, this.#readClock(process)))
+    for (const effect of process.step(input, this.#readMonotonicClock(process), this.#readClock(process)))
       this.#perform(process, effect);
   }
 
@@ -168,7 +170,7 @@ export class World {
       }
       case 'read-clock': {
         const { witness } = effect;
-        const requestedAt = this.now;
+        const requestedAt = this.#readMonotonicClock(process);
         return this.#soon(() => {
           if (this.down.has(witness) || this.random() < this.loss) return;
           const earliestMs = this.#readClock(witness);
@@ -214,6 +216,10 @@ export class World {
 
   #readClock(owner: Site | string): number {
     return Math.floor(EPOCH_MS + this.now + (this.clockErrors.get(owner) ?? 0));
+  }
+
+  #readMonotonicClock(process: Site): number {
+    return this.now + (this.monotonicErrors.get(process) ?? 0);
   }
 
   #call(site: string, { acceptor, write }: Call): Reading {
