@@ -255,6 +255,8 @@ export class Proposer {
     if (isVote && register.promised === ballot && (entry === null || this.#hasProposal(register)))
       return null;
     if (isLost && !this.isPrepared) return null;
+    // A quorum of former witnesses need not show that the chain has gone on, so a proposal can be out of date.
+    if (entry !== null && (register.accepted?.entry.sequence ?? 0) > entry.sequence) return null;
 
     const earlier = isLost ? this.#findNewestAccepted() : register.accepted;
     return {
