@@ -36,20 +36,20 @@ describe.each([
     function revokeThirdHost() {
       const cluster = new Cluster(3, options);
       const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
-      const copy = a.backup();
+      const copies = [a.backup(), b.backup()] as const;
       c.kill();
       cluster.decide('revoke', [c], [a, b]);
       c.start();
       expect(cluster.write(c, 'payee')).toMatchObject({ ok: true });
-      return { cluster, a, b, c, copy };
+      return { cluster, a, b, c, copies };
     }
 
     it.each(['store', 'store and member file', 'newer state'] as const)(
       'stays out when a member loses its %s and meets the revoked member first',
       (lost) => {
-        const { cluster, a, b, c, copy } = revokeThirdHost();
+        const { cluster, a, b, c, copies } = revokeThirdHost();
         cluster.isolate(b);
-        if (lost === 'newer state') a.restartFromCopy(copy);
+        if (lost === 'newer state') a.restartFromCopy(copies[0]);
         else a.restartWithoutStore({ keepsMemberFile: lost === 'store' });
         cluster.settle();
         expect(hasKey(a, 'payee')).toBe(false);
@@ -63,6 +63,22 @@ describe.each([
         expect([a, b].map((host) => hasKey(host, 'payee'))).toEqual([false, false]);
         expect(a.core.isOutsider(c.id)).toBe(true);
         expect(hasKey(c, 'secret')).toBe(false);
+      },
+    );
+
+    // The member with the smaller id begins a session, so both orders are tried.
+    it.each([0, 1] as const)(
+      'stays out when the revocation is pushed to host %d during its fetch',
+      (number) => {
+        const { cluster, a, b, c, copies } = revokeThirdHost();
+        const host = cluster.getHost(number);
+        cluster.delay(80);
+        host.restartFromCopy(copies[number]);
+        cluster.world.runUntil(() => host.core.hasMemberList, cluster.world.now + SETTLE_MS);
+        expect([host.core.hasMemberList, host.core.isOutsider(c.id)]).toEqual([true, true]);
+
+        cluster.settle();
+        expect([hasKey(a, 'payee'), hasKey(b, 'payee')]).toEqual([false, false]);
       },
     );
   });
@@ -300,6 +316,12 @@ class Cluster {
       const isCut = isolated.has(from) !== isolated.has(to) || lung !== (this.#options.lung ?? lung);
       return isCut ? 'drop' : 'pass';
     };
+  }
+
+  /** Delays every packet that passes now. */
+  delay(afterMs: number): void {
+    const { rule } = this.world;
+    this.world.rule = (from, to, lung) => (rule(from, to, lung) === 'drop' ? 'drop' : { afterMs });
   }
 
   /** Sends a decision about members to these hosts, and lets it spread. */

@@ -36,6 +36,7 @@ import { wireModules, type Modules } from './wiring.ts';
 import { decodeMetadata, type CurrentMetadata } from './state/metadata.ts';
 import type { SignedRecord, VerifiedRecord } from './state/record.ts';
 import type { LoadedRecord } from './state/live-records.ts';
+import { VersionVector } from './state/version-vector.ts';
 import type { Session } from './sync/session.ts';
 import { isPush, recordsOf, type Offered } from './sync/messages.ts';
 import { needsQuorumMember } from './sync/recovery.ts';
@@ -366,7 +367,10 @@ export class Core implements ReadView {
   }
 
   #merge(records: readonly VerifiedRecord[], cause: Cause, from: NodeId, lung: LungName): Offered {
-    if (!this.#recovery.hasMemberList) return { refused: records.length, covered: [] };
+    if (!this.#recovery.hasMemberList) {
+      this.#recovery.onUntrustedRecords(from, lung, records);
+      return { refused: records.length, covered: [] };
+    }
     const { fresh, ...offered } = this.#filter.merge(records, from, lung);
     this.#initialSync.learn(fresh);
     this.#spread(fresh, cause, from);
@@ -396,7 +400,8 @@ export class Core implements ReadView {
       ? this.#recovery.withholdAcknowledgement(merged, recordsOf(message).length)
       : merged;
     this.#reconciler.onRoot(id, message.root);
-    const onTheirWay = this.#reconciler.onTheirWayTo(id);
+    const mustBeComplete = this.#recovery.mayBeCertificateFetch(id, message);
+    const onTheirWay = mustBeComplete ? new VersionVector() : this.#reconciler.onTheirWayTo(id);
     const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);
     this.#step.output({ type: 'answer', exchange, message: answer });
     if (!isPush(message)) this.#reconciler.onRequest(id, message);

@@ -79,14 +79,13 @@ export class CertificateFetcher {
 
   /** @param response null if the request failed */
   onResponse(id: NodeId, lung: LungName, response: SyncReply<VerifiedRecord> | null): void {
-    const { authority, merge } = this.#modules;
+    const { authority } = this.#modules;
     const fetch = this.#fetches.get(id);
     if (fetch?.state !== 'running') return;
 
     fetch.state = 'failed';
     if (response?.type !== 'missing') return;
-    const certificates = recordsOf(response).filter(({ dot }) => dot.author === authority);
-    if (merge(certificates, id, lung) > 0) return;
+    if (this.mergeCertificates(id, lung, recordsOf(response)) > 0) return;
 
     const { after } = response;
     if (after?.author !== authority) {
@@ -97,6 +96,13 @@ export class CertificateFetcher {
       fetch.after = after;
       this.#requestPage(id, fetch);
     }
+  }
+
+  /** Merges the authority's records among those that a peer has sent, and returns how many of them were refused. */
+  mergeCertificates(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): number {
+    const { authority, merge } = this.#modules;
+    const certificates = records.filter(({ dot }) => dot.author === authority);
+    return merge(certificates, id, lung);
   }
 
   forget(id: NodeId): void {

@@ -24,7 +24,7 @@ import type { SignedRecord, VerifiedRecord } from '../state/record.ts';
 import type { VersionVector } from '../state/version-vector.ts';
 import { CertificateFetcher, type CertificateFetcherModules } from './certificate-fetcher.ts';
 import { FetchProgress } from './fetch-progress.ts';
-import type { Offered, SyncReply } from './messages.ts';
+import type { Offered, SyncReply, SyncRequest } from './messages.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
 export interface RecoveryModules extends CertificateFetcherModules {
@@ -159,9 +159,23 @@ export class Recovery {
     this.#sources.set(id, { isIntact, progress: new FetchProgress(this.#modules.replica, records) });
   }
 
+  /**
+   * Takes the certificates from records that a peer sends during the first stage. A node of release 2.0 leaves the
+   * records that it is pushing out of its responses, so a fetch alone could miss a revocation.
+   */
+  onUntrustedRecords(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): void {
+    this.#certificates.mergeCertificates(id, lung, records);
+  }
+
   /** @param response null if the request for certificates failed */
   onCertificates(id: NodeId, lung: LungName, response: SyncReply<VerifiedRecord> | null): void {
     this.#certificates.onResponse(id, lung, response);
+  }
+
+  /** Whether a peer's request may be a fetch of certificates. The response to such a request must leave nothing out. */
+  mayBeCertificateFetch(id: NodeId, request: SyncRequest): boolean {
+    const authority = this.#hasOperator ? this.#modules.authority : id;
+    return request.type === 'delta' && request.after?.author === authority;
   }
 
   forget(id: NodeId): void {
