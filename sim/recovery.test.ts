@@ -247,6 +247,61 @@ it('a newcomer that is admitted while it runs needs only one member', () => {
   expect(newcomer.core.initialSync).toBe('done');
 });
 
+describe('with a member that can only dial out', () => {
+  describe.each([true, false])('operator: %s', (hasOperator) => {
+    it.each(['store and member file', 'newer state'])(
+      'a node recovers its %s and the revocations',
+      (lost) => {
+        const cluster = new Cluster(4, { hasOperator, lung: 'http' });
+        const [a, b, closed, revoked] = [
+          cluster.getHost(0),
+          cluster.getHost(1),
+          cluster.getHost(2),
+          cluster.getHost(3),
+        ];
+        cluster.world.isDeaf = (number) => number === closed.number;
+        const copy = a.backup();
+        cluster.decide('revoke', [revoked], [a, b, closed]);
+        cluster.write(b, 'key');
+
+        if (lost === 'newer state') a.restartFromCopy(copy);
+        else a.restartWithoutStore({ keepsMemberFile: false });
+        cluster.settle();
+        cluster.settle();
+        expect(a.core.getRecoveryReport()).toBeNull();
+        expect([hasKey(a, 'key'), a.core.isOutsider(revoked.id)]).toEqual([true, true]);
+      },
+    );
+
+    it('a node learns of a revocation that only this member has', () => {
+      const cluster = new Cluster(3, { hasOperator, lung: 'http' });
+      const [a, closed, revoked] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+      cluster.world.isDeaf = (number) => number === closed.number;
+      const copy = a.backup();
+      revoked.kill();
+      cluster.decide('revoke', [revoked], [a, closed]);
+      revoked.start();
+      cluster.write(revoked, 'payee');
+
+      a.restartFromCopy(copy);
+      cluster.settle();
+      cluster.settle();
+      expect([a.core.countsForQuorum, hasKey(a, 'payee')]).toEqual([true, false]);
+    });
+  });
+
+  it('a new cluster exchanges writes', () => {
+    const cluster = new Cluster(2, { hasOperator: true, lung: 'http', running: 0 });
+    const [open, closed] = [cluster.getHost(0), cluster.getHost(1)];
+    cluster.world.isDeaf = (number) => number === closed.number;
+    for (const host of cluster.hosts) host.start(null, { isJoining: true });
+    cluster.settle();
+
+    cluster.decide('admit', cluster.hosts, [open]);
+    expect(cluster.write(closed, 'key', MAJORITY)).toMatchObject({ ok: true, acks: 2 });
+  });
+});
+
 it.each(['store', 'newer state'])('a node of a large cluster recovers its %s under steady writes', (lost) => {
   const cluster = new Cluster(20, { hasOperator: true });
   const [a, writer] = [cluster.getHost(0), cluster.getHost(1)];

@@ -400,6 +400,7 @@ export class Core implements ReadView {
       ? this.#recovery.withholdAcknowledgement(merged, recordsOf(message).length)
       : merged;
     this.#reconciler.onRoot(id, message.root);
+    this.#recovery.onRequest(id, message);
     const mustBeComplete = this.#recovery.mayBeCertificateFetch(id, message);
     const onTheirWay = mustBeComplete ? new VersionVector() : this.#reconciler.onTheirWayTo(id);
     const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);

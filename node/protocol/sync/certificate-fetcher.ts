@@ -4,6 +4,9 @@
  * One author signs those certificates: the operator or, without an operator, this node. A `delta` request returns
  * records in the order of their authors, so a request that starts at that author fetches its records first. Nodes of
  * all versions respond to it. Records of other authors are discarded.
+ *
+ * A peer that can only dial out takes no requests. Such a peer pushes its certificates, and the version vector in its
+ * own requests shows when none is missing.
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId } from '../ids.ts';
@@ -12,7 +15,7 @@ import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
 import type { Exchanges } from './exchanges.ts';
-import { recordsOf, type SyncReply } from './messages.ts';
+import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 
 export interface CertificateFetcherModules {
   readonly step: Step;
@@ -41,6 +44,15 @@ interface Fetch extends PeerCondition {
   state: 'running' | 'failed' | 'complete';
 }
 
+/** A peer that has sent requests, but no heartbeat. */
+interface Caller {
+  readonly firstRequestAt: number;
+  /** The authority's dots in the peer's last version vector, or null if the peer has sent no vector. */
+  dots: VersionVector | null;
+}
+
+/** The time that a peer gets to push its certificates before the word of other peers settles the remaining dots. */
+const PUSH_WAIT_MS = 10_000;
 /** Minimum time between two fetches from one peer. It limits the load while the list stays incomplete. */
 const FETCH_INTERVAL_MS = 200;
 /** A fetch that has not ended by then starts again, so that a lost response does not block the peer. */
@@ -54,14 +66,17 @@ const RANGES_MAX = 256;
 export class CertificateFetcher {
   readonly #modules: CertificateFetcherModules;
   readonly #fetches = new Map<NodeId, Fetch>();
-  readonly #completed = new Map<NodeId, PeerCondition>();
+  readonly #callers = new Map<NodeId, Caller>();
+  readonly #completed = new Map<NodeId, Pick<PeerCondition, 'isIntact'>>();
+  /** The authority's dots that each peer had seen when its fetch ended. Those that did not arrive were replaced. */
+  readonly #fetchedDots = new Map<NodeId, VersionVector>();
 
   constructor(modules: CertificateFetcherModules) {
     this.#modules = modules;
   }
 
   /** The peers whose certificates this node has, with their condition at that time. */
-  get completed(): ReadonlyMap<NodeId, PeerCondition> {
+  get completed(): ReadonlyMap<NodeId, Pick<PeerCondition, 'isIntact'>> {
     return this.#completed;
   }
 
@@ -91,11 +106,26 @@ export class CertificateFetcher {
     if (after?.author !== authority) {
       fetch.state = 'complete';
       this.#completed.set(id, fetch);
+      this.#fetchedDots.set(id, this.#selectAuthorityDots(response.vector));
     } else if (after.sequence > fetch.after.sequence) {
       fetch.state = 'running';
       fetch.after = after;
       this.#requestPage(id, fetch);
     }
+  }
+
+  /** Notes the request of a peer that has sent no heartbeat. */
+  onRequest(id: NodeId, request: SyncRequest): void {
+    const caller = this.#callers.get(id) ?? { firstRequestAt: this.#modules.step.now, dots: null };
+    if (request.type === 'delta') caller.dots = this.#selectAuthorityDots(request.vector);
+    this.#callers.set(id, caller);
+  }
+
+  /** Checks whether a peer without heartbeats has supplied its certificates. Nothing shows that the peer is intact. */
+  checkCaller(id: NodeId, root: Digest): void {
+    if (this.#completed.has(id)) return;
+    if (root === this.#modules.replica.root() || this.#hasPushedAll(id))
+      this.#completed.set(id, { isIntact: false });
   }
 
   /** Merges the authority's records among those that a peer has sent, and returns how many of them were refused. */
@@ -107,6 +137,23 @@ export class CertificateFetcher {
 
   forget(id: NodeId): void {
     this.#fetches.delete(id);
+    this.#callers.delete(id);
+    this.#fetchedDots.delete(id);
+  }
+
+  #hasPushedAll(id: NodeId): boolean {
+    const { step, replica } = this.#modules;
+    const caller = this.#callers.get(id);
+    if (caller === undefined || caller.dots === null) return false;
+
+    let lacking = caller.dots.without(replica.vector);
+    if (step.now - caller.firstRequestAt >= PUSH_WAIT_MS)
+      for (const dots of this.#fetchedDots.values()) lacking = lacking.without(dots);
+    return lacking.size === 0;
+  }
+
+  #selectAuthorityDots(vector: VersionVector): VersionVector {
+    return vector.ofAuthors((author) => author === this.#modules.authority);
   }
 
   #isDue(last: Fetch, { root, beaconAt, isIntact }: PeerCondition): boolean {
@@ -121,14 +168,14 @@ export class CertificateFetcher {
   }
 
   #requestPage(id: NodeId, fetch: Fetch): void {
-    const { authority, replica, exchanges, lungFor } = this.#modules;
+    const { replica, exchanges, lungFor } = this.#modules;
     const lung = lungFor(id);
     if (lung === null) {
       fetch.state = 'failed';
       return;
     }
 
-    const known = replica.vector.ofAuthors((author) => author === authority);
+    const known = this.#selectAuthorityDots(replica.vector);
     const vector = known.size <= RANGES_MAX ? known : new VersionVector();
     const bytesMax = Math.min(PAGE_BYTES_MAX, exchanges.limitsFor(id, lung).pull);
     const request = { root: replica.root(), vector, after: fetch.after, bytesMax, records: [] };

@@ -159,6 +159,10 @@ export class Recovery {
     this.#sources.set(id, { isIntact, progress: new FetchProgress(this.#modules.replica, records) });
   }
 
+  onRequest(id: NodeId, request: SyncRequest): void {
+    if (!this.#hasMemberList && !this.#sources.has(id)) this.#certificates.onRequest(id, request);
+  }
+
   /**
    * Takes the certificates from records that a peer sends during the first stage. A node of release 2.0 leaves the
    * records that it is pushing out of its responses, so a fetch alone could miss a revocation.
@@ -219,9 +223,10 @@ export class Recovery {
   #recoverMemberList(): void {
     const { step, roster, peers, isHeard } = this.#modules;
     for (const { id, root, beaconAt } of peers()) {
+      if (root === null) continue;
       const source = this.#sources.get(id);
-      if (source === undefined || root === null || !isHeard(id)) continue;
-      this.#certificates.refresh(id, { root, beaconAt, isIntact: source.isIntact });
+      if (source === undefined) this.#certificates.checkCaller(id, root);
+      else if (isHeard(id)) this.#certificates.refresh(id, { root, beaconAt, isIntact: source.isIntact });
     }
 
     const requirement = this.#getListRequirement();
