@@ -197,6 +197,31 @@ it('a member that stopped on purpose after the loss is still awaited', () => {
   expect(a.core.countsForQuorum).toBe(false);
 });
 
+it('a node that has lost its list does not believe a revoked member that names no other member', () => {
+  const cluster = new Cluster(4, { hasOperator: true, running: 2 });
+  const [a, revoked] = [cluster.getHost(0), cluster.getHost(1)];
+  const successors = cluster.hosts.slice(2);
+  revoked.kill();
+  cluster.decide('revoke', [revoked], [a]);
+  for (const host of successors) host.start(null, { isJoining: true });
+  cluster.decide('admit', successors, [a]);
+  revoked.start();
+  cluster.write(revoked, 'payee');
+
+  cluster.isolate(...successors);
+  a.restartWithoutStore({ keepsMemberFile: false });
+  cluster.settle();
+  expect([a.core.hasMemberList, hasKey(a, 'payee')]).toEqual([false, false]);
+
+  cluster.isolate();
+  cluster.decide('admit', successors, [a]);
+  expect([a.core.countsForQuorum, a.core.isOutsider(revoked.id), hasKey(a, 'payee')]).toEqual([
+    true,
+    true,
+    false,
+  ]);
+});
+
 it('a node whose clock is behind its saved revocation trusts nobody', () => {
   const cluster = new Cluster(3, { hasOperator: true });
   const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];

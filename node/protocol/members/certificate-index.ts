@@ -78,6 +78,11 @@ export class CertificateIndex {
     return this.#decisionsVersion;
   }
 
+  /** The number of nodes about which there is such a certificate. */
+  get decisionCount(): number {
+    return this.#decisionKeys.size;
+  }
+
   getDecisions(): readonly SignedRecord[] {
     return [...this.#decisionKeys].flatMap((key) => this.#modules.replica.live(key));
   }

@@ -116,9 +116,10 @@ export class Roster {
     return this.#register;
   }
 
-  /** How many nodes this node was told to revoke or to forget. */
+  /** How many nodes were revoked or forgotten, as far as this node knows. */
   get removedCount(): number {
-    return [...this.#register.out].length;
+    if (this.#options.operator === null) return [...this.#register.out].length;
+    return this.#register.decisionCount - this.#list.size;
   }
 
   /** Whether a former member was revoked or forgotten, or has left. */

@@ -33,7 +33,7 @@ export interface RecoveryModules extends CertificateFetcherModules {
     readonly isMember: boolean;
     /** The operator has signed a list, and this node is not on it. */
     readonly isUnadmitted: boolean;
-    /** How many nodes this node was told to revoke or to forget. */
+    /** How many nodes were revoked or forgotten, as far as this node knows. */
     readonly removedCount: number;
     /** The member was revoked or forgotten, or has left. */
     isRemoved(id: NodeId): boolean;
@@ -277,7 +277,7 @@ export class Recovery {
   }
 
   #getListRequirement(): Requirement {
-    if (!this.#hasOperator && this.#plan?.formerMembers.length === 0) return this.#estimateListRequirement();
+    if (this.#plan?.formerMembers.length === 0) return this.#estimateListRequirement();
 
     const members = this.#getFormerMembers(this.#plan).filter((id) => this.#canContribute(id));
     if (this.#plan !== null) return { members, needed: computeRecoveryQuorum(members.length) };
@@ -291,14 +291,18 @@ export class Recovery {
   }
 
   /**
-   * Without an operator, this node's own certificates name only the members that it admitted itself. If no copy names
-   * the others, the configured addresses are the best estimate of the cluster's size.
+   * If no copy names the former members, the configured addresses are the best estimate of the cluster's size. Without
+   * an operator, this node's own certificates name only the members that it admitted itself. An operator's certificates
+   * name all members, but a single peer may be a revoked member that presents only a part of them.
    */
   #estimateListRequirement(): Requirement {
     const { step, roster, getCountingMembers } = this.#modules;
-    const candidates = new Set([...getCountingMembers(), ...this.#certificates.completed.keys()]);
+    const unlistedPeers = this.#hasOperator ? [] : this.#certificates.completed.keys();
+    const candidates = new Set([...getCountingMembers(), ...unlistedPeers]);
     const members = [...candidates].filter((id) => this.#canContribute(id));
-    const size = Math.max(members.length, step.seeds - roster.removedCount);
+    const expectedPeers = step.seeds - roster.removedCount;
+    const sizeMin = this.#hasOperator ? Math.min(expectedPeers, 2) : expectedPeers;
+    const size = Math.max(members.length, sizeMin);
     return { members, needed: computeRecoveryQuorum(size), isIncomplete: members.length < size };
   }
 
