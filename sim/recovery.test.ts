@@ -260,6 +260,30 @@ it('a newcomer that meets a revoked member first takes nothing from that member'
   expect([a, b, newcomer].map((host) => hasKey(host, 'payee'))).toEqual([false, false, false]);
 });
 
+it('an admission that is sent to the newcomer itself does not vouch for a revoked member', () => {
+  const cluster = new Cluster(4, { hasOperator: true, running: 3 });
+  const [a, b, c, newcomer] = [
+    cluster.getHost(0),
+    cluster.getHost(1),
+    cluster.getHost(2),
+    cluster.getHost(3),
+  ];
+  cluster.decide('admit', [newcomer], [a]);
+  c.kill();
+  cluster.decide('revoke', [c], [a]);
+  c.start();
+  cluster.write(c, 'payee');
+  cluster.isolate(a, b);
+  newcomer.start(null, { isJoining: true });
+  cluster.settle();
+  cluster.decide('admit', [newcomer], [newcomer]);
+
+  cluster.isolate();
+  cluster.settle();
+  expect(newcomer.core.initialSync).toBe('done');
+  expect([a, b, newcomer].map((host) => hasKey(host, 'payee'))).toEqual([false, false, false]);
+});
+
 it('a newcomer that is admitted while it runs needs only one member', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 3 });
   const [a, newcomer] = [cluster.getHost(0), cluster.getHost(3)];

@@ -160,13 +160,10 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
   });
   const rateLimiter = new RateLimiter(step, policy.questionsMax);
   const peers = (): Reconciler['peers'] => reconciler.peers;
-  const admissions = () =>
-    policy.operator === null ? [] : replica.live(certificateKey(policy.operator, self));
   const recovery: Recovery = new Recovery({
     step,
     self,
     authority: policy.operator ?? self,
-    admissions,
     replica,
     roster,
     exchanges,
@@ -201,6 +198,8 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     },
     policy,
   );
+  const admissions = () =>
+    policy.operator === null ? [] : replica.live(certificateKey(policy.operator, self));
   const initialSync: InitialSync = new InitialSync({
     step,
     self,

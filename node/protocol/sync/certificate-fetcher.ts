@@ -9,8 +9,9 @@
  * own requests shows when none is missing.
  */
 import type { LungName } from '../events.ts';
-import type { Digest, NodeId } from '../ids.ts';
-import type { Dot, VerifiedRecord } from '../state/record.ts';
+import type { Digest, NodeId, RecordId } from '../ids.ts';
+import { certificateKey } from '../members/certificate.ts';
+import type { Dot, SignedRecord, VerifiedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
 import type { Step } from '../step.ts';
@@ -19,6 +20,7 @@ import { recordsOf, type SyncReply, type SyncRequest } from './messages.ts';
 
 export interface CertificateFetcherModules {
   readonly step: Step;
+  readonly self: NodeId;
   /** The author whose certificates decide the member list. */
   readonly authority: NodeId;
   readonly replica: Replica;
@@ -70,6 +72,8 @@ export class CertificateFetcher {
   readonly #completed = new Map<NodeId, Pick<PeerCondition, 'isIntact'>>();
   /** The authority's dots that each peer had seen when its fetch ended. Those that did not arrive were replaced. */
   readonly #fetchedDots = new Map<NodeId, VersionVector>();
+  /** The last certificate about this node that was new when a peer sent it. */
+  #admission: { readonly id: RecordId; readonly sender: NodeId } | null = null;
 
   constructor(modules: CertificateFetcherModules) {
     this.#modules = modules;
@@ -130,9 +134,24 @@ export class CertificateFetcher {
 
   /** Merges the authority's records among those that a peer has sent, and returns how many of them were refused. */
   mergeCertificates(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): number {
-    const { authority, merge } = this.#modules;
+    const { self, authority, replica, merge } = this.#modules;
     const certificates = records.filter(({ dot }) => dot.author === authority);
-    return merge(certificates, id, lung);
+
+    const ownKey = certificateKey(authority, self);
+    const admission = certificates.findLast(({ key, dot }) => key === ownKey && !replica.vector.has(dot));
+    const refused = merge(certificates, id, lung);
+    if (admission !== undefined && replica.record(admission.id, 'stub') !== null) {
+      this.#admission = { id: admission.id, sender: id };
+      // The peer's list has changed since the last fetch.
+      this.#completed.delete(id);
+      if (this.#fetches.get(id)?.state === 'complete') this.#fetches.delete(id);
+    }
+    return refused;
+  }
+
+  /** Whether this node has learnt of its admission from this peer, and not from another peer or from the operator. */
+  isFirstSender(id: NodeId, admission: SignedRecord): boolean {
+    return this.#admission?.id === admission.id && this.#admission.sender === id;
   }
 
   forget(id: NodeId): void {

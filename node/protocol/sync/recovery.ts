@@ -19,6 +19,7 @@ import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { Beacon, RecoveryPlan, WriteRequest } from '../inputs-effects.ts';
+import { certificateKey } from '../members/certificate.ts';
 import type { RecoveryReport } from '../read-view.ts';
 import type { SignedRecord, VerifiedRecord } from '../state/record.ts';
 import type { VersionVector } from '../state/version-vector.ts';
@@ -28,7 +29,6 @@ import type { Offered, SyncReply, SyncRequest } from './messages.ts';
 import type { PeerSyncState } from './peer-state.ts';
 
 export interface RecoveryModules extends CertificateFetcherModules {
-  readonly self: NodeId;
   readonly roster: {
     readonly isMember: boolean;
     /** The operator has signed a list, and this node is not on it. */
@@ -38,8 +38,6 @@ export interface RecoveryModules extends CertificateFetcherModules {
     /** The member was revoked or forgotten, or has left. */
     isRemoved(id: NodeId): boolean;
   };
-  /** The operator's certificates for this node. */
-  readonly admissions: () => readonly SignedRecord[];
   /** The other members that count for `w=` now. */
   readonly getCountingMembers: () => readonly NodeId[];
   /** The member has been silent for longer than the absence time. */
@@ -282,12 +280,26 @@ export class Recovery {
     const members = this.#getFormerMembers(this.#plan).filter((id) => this.#canContribute(id));
     if (this.#plan !== null) return { members, needed: computeRecoveryQuorum(members.length) };
 
-    // A peer that has an admission from after this node's start also knows all revocations from before the start.
-    const isJustAdmitted = this.#modules.admissions().some(({ stamp }) => stamp.wallMs >= this.#startedAtMs);
-    if (isJustAdmitted) return { members, needed: Math.min(members.length, 1) };
+    if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, needed: 1 };
 
     // A newcomer has forgotten nothing, so it only has to form a majority together with its sources.
     return { members, needed: Math.floor((members.length + 1) / 2) };
+  }
+
+  /**
+   * A member that has brought an admission from after this node's start also knows all revocations from before the
+   * start. A member that was admitted since then is not revoked. Any other member may be, and may not know it.
+   */
+  #hasSuppliedCurrentList(id: NodeId): boolean {
+    if (!this.#certificates.completed.has(id)) return false;
+    const admission = this.#findRecentAdmission(this.#modules.self);
+    if (admission === undefined) return false;
+    return this.#certificates.isFirstSender(id, admission) || this.#findRecentAdmission(id) !== undefined;
+  }
+
+  #findRecentAdmission(id: NodeId): SignedRecord | undefined {
+    const { replica, authority } = this.#modules;
+    return replica.live(certificateKey(authority, id)).find(({ stamp }) => stamp.wallMs >= this.#startedAtMs);
   }
 
   /**
