@@ -186,6 +186,24 @@ it('a member that joined after the loss does not stand in for a former member', 
   expect(a.core.getRecoveryReport()).toMatchObject({ received: 1, needed: 2 });
 });
 
+it('a forgotten member that only this node had admitted is not awaited', () => {
+  const cluster = new Cluster(4, { hasOperator: false, running: 3 });
+  const [a, b, c, d] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2), cluster.getHost(3)];
+  cluster.isolate(a, d);
+  d.start(null, { isJoining: true });
+  cluster.settle();
+  d.kill();
+  cluster.isolate();
+  cluster.settle();
+
+  b.kill();
+  a.restartWithoutStore();
+  cluster.settle();
+  cluster.decide('forget', [d], [a, c]);
+  cluster.decide('forget', [b], [a, c]);
+  expect(a.core.getRecoveryReport()).toBeNull();
+});
+
 it('a member that stopped on purpose after the loss is still awaited', () => {
   const cluster = new Cluster(3, { hasOperator: false });
   const [a, b] = [cluster.getHost(0), cluster.getHost(1)];

@@ -147,6 +147,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
       hasOurTime: (id) => clock.isSharedBy(id),
       hasCaughtUp: () => initialSync.state === 'done',
       hasMemberList: () => recovery.hasMemberList,
+      countsForQuorum: () => recovery.countsForQuorum,
       majorityOf: (count) => needOf('majority', count),
       mayWrite,
     },

@@ -310,6 +310,7 @@ class Node {
         isHeard: () => true,
         hasCaughtUp: () => this.hasCaughtUp,
         hasMemberList: () => true,
+        countsForQuorum: () => true,
         mayAnswer: () => true,
         hasOurTime: () => this.hasOurTime,
         majorityOf: (count) => Math.floor(count / 2) + 1,

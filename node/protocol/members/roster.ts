@@ -59,6 +59,8 @@ export interface RosterModules extends OutsidersModules {
   readonly hasOurTime: (id: NodeId) => boolean | null;
   /** this node has fetched the members' records since its start */
   readonly hasCaughtUp: () => boolean;
+  /** false while this node recovers from a loss of records */
+  readonly countsForQuorum: () => boolean;
   /** the size of a majority of this many members */
   readonly majorityOf: (members: number) => number;
   /** this node takes writes */
@@ -231,6 +233,8 @@ export class Roster {
 
   #tidied(): readonly WriteEntry[] {
     if (this.#isTidy || this.#options.operator !== null) return [];
+    // A recovery would wait for a forgotten member again if the certificate that removes the member were gone.
+    if (!this.#modules.countsForQuorum()) return [];
     this.#isTidy = true;
     return this.#register.superfluous();
   }
