@@ -26,6 +26,7 @@ import {
   beginRecovery,
   endRecovery,
   isRecovering,
+  isRollbackReported,
   loadIncarnation,
   markStore,
   inspectStateDirectory,
@@ -114,7 +115,7 @@ export async function openState(given: Config, logger: Logger): Promise<OpenStat
       throw new StorageCorruptError({ serial: null, detail: `${stateDir}: ${summaryOf(lost)}` });
 
     const saved = readSavedMembers(stateDir);
-    if (saved?.isCopy === true) renewIncarnation(stateDir);
+    if (saved?.isCopy === true || isRollbackReported(stateDir)) renewIncarnation(stateDir);
     const hasLostRecords = lost.length > 0 || saved?.isCopy === true || isRecovering(stateDir);
     const recovery = hasLostRecords && !acceptsLoss ? beginRecovery(stateDir, saved) : null;
     const authority = config.operator ?? identity.id;

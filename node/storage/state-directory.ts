@@ -154,6 +154,11 @@ export function isRecovering(stateDir: string): boolean {
   return existsSync(join(stateDir, RECOVERY_FILE));
 }
 
+/** Whether the operator has created the file `recovering`, to report a rollback that the node cannot notice. */
+export function isRollbackReported(stateDir: string): boolean {
+  return isRecovering(stateDir) && parseRecoveryFile(stateDir) === null;
+}
+
 /**
  * Records that the node has lost records. The record is durable when the function returns. If a recovery is under way,
  * its former members stay, because the node has been part of no quorum since.
@@ -169,7 +174,7 @@ export function beginRecovery(stateDir: string, saved: SavedMembers | null): Rec
   };
 
   // A restart during the recovery writes nothing, so it also works on a full disk.
-  if (!isDeepStrictEqual(plan, earlier))
+  if (!isDeepStrictEqual(plan, parseRecoveryFile(stateDir)))
     writeWhole(stateDir, RECOVERY_FILE, `${JSON.stringify(plan, null, 2)}\n`);
   return plan;
 }
@@ -182,10 +187,15 @@ export function endRecovery(stateDir: string): void {
 /** An empty or damaged file means that nothing is known. An operator creates an empty file after a rollback. */
 function readRecoveryPlan(stateDir: string): RecoveryPlan | null {
   if (!isRecovering(stateDir)) return null;
+  return parseRecoveryFile(stateDir) ?? { formerMembers: [], isMemberListCurrent: false };
+}
+
+/** Returns null if the file is missing, empty or damaged. */
+function parseRecoveryFile(stateDir: string): RecoveryPlan | null {
   try {
     return RecoveryFileContent.parse(JSON.parse(readFileSync(join(stateDir, RECOVERY_FILE), 'utf8')));
   } catch {
-    return { formerMembers: [], isMemberListCurrent: false };
+    return null;
   }
 }
 

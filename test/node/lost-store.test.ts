@@ -110,13 +110,18 @@ it('has a new incarnation after each loss and in a copy, and keeps it over a res
   const second = await runAndReadIncarnation();
   expect(second).not.toBe(first);
 
+  // The operator reports the rollback of a snapshot.
+  writeFileSync(join(stateDir, 'recovering'), '');
+  const third = await runAndReadIncarnation();
+  expect(third).not.toBe(second);
+
   // The node recognises a copy by the creation time of its key, which not every file system keeps.
   const { birthtimeNs, ctimeNs } = statSync(stateDir, { bigint: true });
   if (birthtimeNs === 0n || birthtimeNs === ctimeNs) return;
   cpSync(stateDir, `${stateDir}.copy`, { recursive: true });
   rmSync(stateDir, { recursive: true });
   renameSync(`${stateDir}.copy`, stateDir);
-  expect(await runAndReadIncarnation()).not.toBe(second);
+  expect(await runAndReadIncarnation()).not.toBe(third);
 }, 60_000);
 
 it('a store without a mark is marked, and its loss is noticed from then on', async () => {
