@@ -5,8 +5,8 @@
  * The file also records when `identity.key` was created on this disk. If that time has changed, the directory was put
  * back from a copy, and both the store and this file may be out of date.
  */
-import { readFileSync, statSync } from 'node:fs';
-import { open, rename, rm, writeFile } from 'node:fs/promises';
+import { lstatSync, readFileSync, statSync } from 'node:fs';
+import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { codeOf } from '../errors.ts';
@@ -83,12 +83,18 @@ export class MemberFile {
     try {
       const content = {
         identityCreatedNs: hasCreationTimes(this.#stateDir) ? readIdentityCreationTime(this.#stateDir) : null,
-        counting,
-        heard,
-        certificates: certificates.map(({ bytes }) => Buffer.from(bytes).toString('base64')),
+        counting: counting.toSorted(),
+        heard: heard.toSorted(),
+        certificates: certificates.map(({ bytes }) => Buffer.from(bytes).toString('base64')).toSorted(),
       };
-      await writeFile(`${file}.draft`, `${JSON.stringify(content, null, 2)}\n`, { mode: 0o600, flush: true });
-      await rename(`${file}.draft`, file);
+      const text = `${JSON.stringify(content, null, 2)}\n`;
+
+      // A file that is up to date is not written again, so a start on a full disk does not lose the file.
+      const savedText = await readFile(file, 'utf8').catch(() => null);
+      if (text !== savedText) {
+        await writeFile(`${file}.draft`, text, { mode: 0o600, flush: true });
+        await rename(`${file}.draft`, file);
+      }
       await syncDirectory(this.#stateDir);
       this.#failure = null;
     } catch (error) {
@@ -100,8 +106,9 @@ export class MemberFile {
   }
 }
 
+/** A link is not followed, because its target may be a mounted secret that is created at each start. */
 function readIdentityCreationTime(stateDir: string): string {
-  return String(statSync(join(stateDir, IDENTITY_FILE), { bigint: true }).birthtimeNs);
+  return String(lstatSync(join(stateDir, IDENTITY_FILE), { bigint: true }).birthtimeNs);
 }
 
 /** Where a file system keeps no creation times, Node reports 0 or the time of the last change instead. */
