@@ -368,7 +368,8 @@ export class Core implements ReadView {
 
   #merge(records: readonly VerifiedRecord[], cause: Cause, from: NodeId, lung: LungName): Offered {
     if (!this.#recovery.hasMemberList) {
-      this.#recovery.onUntrustedRecords(from, lung, records);
+      // A session sends certificates in order, whereas gossip or a push could bring a new admission on its own.
+      if (cause === 'sync') this.#recovery.onUntrustedRecords(from, lung, records);
       return { refused: records.length, covered: [] };
     }
     const { fresh, ...offered } = this.#filter.merge(records, from, lung);
