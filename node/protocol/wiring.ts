@@ -165,6 +165,7 @@ export function wireModules(modules: CoreModules, options: CoreOptions): Modules
     step,
     self,
     authority: policy.operator ?? self,
+    getCertificateKey: (id) => certificateKey(policy.operator ?? self, id),
     replica,
     roster,
     exchanges,

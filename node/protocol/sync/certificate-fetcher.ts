@@ -10,7 +10,6 @@
  */
 import type { LungName } from '../events.ts';
 import type { Digest, NodeId, RecordId } from '../ids.ts';
-import { certificateKey } from '../members/certificate.ts';
 import type { Dot, SignedRecord, VerifiedRecord } from '../state/record.ts';
 import type { Replica } from '../state/replica.ts';
 import { VersionVector } from '../state/version-vector.ts';
@@ -23,6 +22,8 @@ export interface CertificateFetcherModules {
   readonly self: NodeId;
   /** The author whose certificates decide the member list. */
   readonly authority: NodeId;
+  /** Returns the key of the authority's certificates about this node. */
+  readonly getCertificateKey: (id: NodeId) => string;
   readonly replica: Replica;
   readonly exchanges: Pick<Exchanges, 'ask' | 'limitsFor'>;
   readonly lungFor: (id: NodeId) => LungName | null;
@@ -134,10 +135,10 @@ export class CertificateFetcher {
 
   /** Merges the authority's records among those that a peer has sent, and returns how many of them were refused. */
   mergeCertificates(id: NodeId, lung: LungName, records: readonly VerifiedRecord[]): number {
-    const { self, authority, replica, merge } = this.#modules;
+    const { self, authority, getCertificateKey, replica, merge } = this.#modules;
     const certificates = records.filter(({ dot }) => dot.author === authority);
 
-    const ownKey = certificateKey(authority, self);
+    const ownKey = getCertificateKey(self);
     const admission = certificates.findLast(({ key, dot }) => key === ownKey && !replica.vector.has(dot));
     const refused = merge(certificates, id, lung);
     if (admission !== undefined && replica.record(admission.id, 'stub') !== null) {

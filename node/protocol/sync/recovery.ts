@@ -19,7 +19,6 @@ import { sometimes } from '../assertions.ts';
 import type { LungName } from '../events.ts';
 import type { NodeId } from '../ids.ts';
 import type { Beacon, RecoveryPlan, WriteRequest } from '../inputs-effects.ts';
-import { certificateKey } from '../members/certificate.ts';
 import type { RecoveryReport } from '../read-view.ts';
 import type { SignedRecord, VerifiedRecord } from '../state/record.ts';
 import type { VersionVector } from '../state/version-vector.ts';
@@ -298,8 +297,8 @@ export class Recovery {
   }
 
   #findRecentAdmission(id: NodeId): SignedRecord | undefined {
-    const { replica, authority } = this.#modules;
-    return replica.live(certificateKey(authority, id)).find(({ stamp }) => stamp.wallMs >= this.#startedAtMs);
+    const { replica, getCertificateKey } = this.#modules;
+    return replica.live(getCertificateKey(id)).find(({ stamp }) => stamp.wallMs >= this.#startedAtMs);
   }
 
   /**
