@@ -302,6 +302,18 @@ it('an admission that is sent to the newcomer itself does not vouch for a revoke
   expect([a, b, newcomer].map((host) => hasKey(host, 'payee'))).toEqual([false, false, false]);
 });
 
+it('a newcomer that loses its store before it has met a member catches up without an operator', () => {
+  const cluster = new Cluster(4, { hasOperator: true, running: 3 });
+  const [a, newcomer] = [cluster.getHost(0), cluster.getHost(3)];
+  cluster.decide('admit', [newcomer], [a]);
+  expect(cluster.write(a, 'balance', MAJORITY)).toMatchObject({ ok: true });
+  cluster.settle();
+
+  newcomer.start({ atMs: newcomer.wallMs(), members: [] }, { isJoining: true });
+  cluster.settle();
+  expect([newcomer.core.initialSync, hasKey(newcomer, 'balance')]).toEqual(['done', true]);
+});
+
 it('a newcomer that is admitted while it runs needs only one member', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 3 });
   const [a, newcomer] = [cluster.getHost(0), cluster.getHost(3)];

@@ -93,7 +93,9 @@ export class InitialSync {
 
   start(loss: Loss | null, isJoining = false): void {
     const { step, members, replica } = this.#modules;
-    this.#loss = loss;
+    // A node that was still joining may have met no member yet. Then only signed records can show who knew the node.
+    const hasMetNobody = isJoining && loss?.members?.length === 0;
+    this.#loss = hasMetNobody ? { ...loss, members: null } : loss;
     this.#start = {
       at: step.now,
       wallMs: step.wallMs,
