@@ -3,7 +3,15 @@
  * still travel. Checkers ask about the past; the workload `lungs` asks about now, to know what to wait for.
  */
 import type { SyncMode } from '../../node/protocol/events.ts';
-import { cutsLink, excuses, FaultWindows, isAnythingUnproven, isBlurred, isReachable } from './windows.ts';
+import {
+  cutsLink,
+  excuses,
+  FaultWindows,
+  isAnythingUnproven,
+  isBlurred,
+  isFetching,
+  isReachable,
+} from './windows.ts';
 import type { FaultWindow } from './windows.ts';
 import { LAB, split } from '../plugin.ts';
 import type { Op, OpOf } from '../plugin.ts';
@@ -128,6 +136,7 @@ export class Reachability {
   at(time: number, all = this.#windows()): Situation {
     const windows = all.filter(({ begunAt, goneAt }) => begunAt <= time && goneAt >= time);
     const isUnknown = isAnythingUnproven(windows, time);
+    const hasRevocation = all.some(({ spec, begunAt }) => spec.kind === 'revocation' && begunAt <= time);
     const lungsOf = (node: string): readonly Lung[] => {
       const forced =
         this.#forces.findLast((force) => force.node === node && force.time <= time)?.value ?? null;
@@ -135,11 +144,13 @@ export class Reachability {
     };
     const modeOf = (node: string): SyncMode | null => {
       if (isUnknown || isBlurred(windows, node, time, time)) return null;
+      // A node without the member list cannot know that a member is revoked, and no cut separates it from that member.
+      const mayHearRevoked = isFetching(all, node, time) && hasRevocation;
       const others = this.#nodes.filter((other) => other !== node);
       for (const lung of lungsOf(node)) {
         const answers = others.map((other) => isReachable(windows, node, other, lung, time));
         if (answers.includes(true)) return lung === 'p2p' ? 'P2P' : 'HTTP';
-        if (answers.includes(null)) return null;
+        if (answers.includes(null) || mayHearRevoked) return null;
       }
       return 'NONE';
     };

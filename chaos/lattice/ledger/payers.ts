@@ -41,6 +41,7 @@ const OPEN_MAX = 5_000;
 /** Repeats are drawn from this many. */
 const SENT_KEPT = 2_000;
 const RECOVERY_LIMIT_MS = 45_000;
+const LAST_AGREEMENT = { everyMs: 1_000, budgetMs: 8_000 };
 const RECORDED_PER_LINE = 500;
 
 export class Payers {
@@ -136,6 +137,19 @@ export class Payers {
     );
   }
 
+  async #waitBrieflyForAgreement(): Promise<void> {
+    let previous = '';
+    const isSettled = async (): Promise<true | null> => {
+      const reports = await Promise.all(this.ledger.processes.map((one) => one.report()));
+      const heads = reports.flatMap((report) => report?.sites.map(({ hash }) => hash).join() ?? []);
+      const [current = '', ...others] = new Set(heads);
+      const isUnchanged = others.length === 0 && current === previous;
+      previous = current;
+      return isUnchanged || null;
+    };
+    await poll(isSettled, LAST_AGREEMENT);
+  }
+
   /** Waits until every archive works again. Before that, an audit would lack the entries that wait on the nodes. */
   async #waitForArchives(): Promise<void> {
     let alarms: readonly string[] = [];
@@ -171,6 +185,8 @@ export class Payers {
     const { history, progress } = this.#lab;
     await this.#halt();
     progress('last reads of the ledger');
+    // After an early end, votes may still be under way. Balances from before them would contradict the exports.
+    await this.#waitBrieflyForAgreement();
     await Promise.all(this.ledger.processes.map((one) => this.#report(one, true)));
     const { exitCode, output } = await this.ledger.run(['find', ...(await this.ledger.export())]);
     const recorded = output.split('\n').flatMap((line) => Recorded.safeParse(jsonOrText(line)).data ?? []);

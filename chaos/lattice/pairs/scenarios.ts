@@ -14,6 +14,9 @@ import type { StateFault } from './state-faults.ts';
 /** A machine with two cores must have time left to start nodes and refill their stores. */
 const CLIENTS = { ...LEDGER_SETTINGS.clients, payersSlowdown: 2.5 };
 const COMMON = {
+  exceptions: {
+    carried: 'a pair can keep a node away for a minute, and two cores then need over 6 s to refill it',
+  },
   claims: { ledger: true },
   settings: { ...LEDGER_SETTINGS, clients: CLIENTS, setup: 'bank' },
 } as const;
