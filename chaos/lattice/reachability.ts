@@ -11,6 +11,7 @@ import {
   isBlurred,
   isFetching,
   isReachable,
+  mayBeStrangers,
 } from './windows.ts';
 import type { FaultWindow } from './windows.ts';
 import { LAB, split } from '../plugin.ts';
@@ -148,7 +149,10 @@ export class Reachability {
       const mayHearRevoked = isFetching(all, node, time) && hasRevocation;
       const others = this.#nodes.filter((other) => other !== node);
       for (const lung of lungsOf(node)) {
-        const answers = others.map((other) => isReachable(windows, node, other, lung, time));
+        const answers = others.map((other) => {
+          const hasRoute = isReachable(windows, node, other, lung, time);
+          return hasRoute === true && mayBeStrangers(all, node, other, time) ? null : hasRoute;
+        });
         if (answers.includes(true)) return lung === 'p2p' ? 'P2P' : 'HTTP';
         if (answers.includes(null) || mayHearRevoked) return null;
       }

@@ -140,6 +140,25 @@ export function isFetching(windows: readonly FaultWindow[], node: string, at: nu
   );
 }
 
+/**
+ * A wiped node has a new identity, whose admission the operator sends to the nodes that run. A node that was down then
+ * refuses the newcomer until another member passes the admission on, at the latest in the next recovery.
+ */
+export function mayBeStrangers(windows: readonly FaultWindow[], a: string, b: string, at: number): boolean {
+  const wasDownDuring = (node: string, wipe: FaultWindow): boolean =>
+    windows.some(
+      ({ effect, nodes, begunAt, goneAt }) =>
+        DOWN.includes(effect) && nodes.includes(node) && begunAt <= wipe.goneAt && goneAt >= wipe.liftedAt,
+    );
+  return windows
+    .filter(({ spec, begunAt, recoveredAt }) => spec.kind === 'wipe' && begunAt <= at && at < recoveredAt)
+    .some(
+      (wipe) =>
+        (wipe.nodes.includes(a) && wasDownDuring(b, wipe)) ||
+        (wipe.nodes.includes(b) && wasDownDuring(a, wipe)),
+    );
+}
+
 /** Whether one node can reach the other over this lung at this time; null: unknown. */
 export function isReachable(
   windows: readonly FaultWindow[],
