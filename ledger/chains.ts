@@ -32,14 +32,14 @@ const PART_CHARACTERS = 30_000;
 const DELETES_MAX = 500;
 
 const Ballot = z.string().regex(/^\d{16}\.\d{16}$/);
-const Stored = z.object({
+const StoredRegister = z.object({
   promised: Ballot,
   ballot: Ballot.optional(),
   entry: z.unknown().optional(),
   restoration: Ballot.optional(),
   incarnation: z.string().default(''),
 });
-type Stored = z.infer<typeof Stored>;
+type StoredRegister = z.infer<typeof StoredRegister>;
 /** `name` is `<epoch>/<sequence>/`, so names sort by age. `digest` tells which parts belong together. */
 const CheckpointPart = z.object({ name: z.string(), digest: z.string(), at: z.int(), text: z.string() });
 
@@ -71,7 +71,7 @@ export class Chains {
     const witness = acceptor.slice(acceptor.indexOf('/') + 1);
     const key = this.#keyOf(this.#site, `register/${acceptor}`);
     const client = await this.#nodes.named(witness);
-    const written = write && (await replace(client, key, storedOf(write), write.version));
+    const written = write && (await replace(client, key, serializeRegister(write), write.version));
     const found = await client.get(key);
     if (found === null)
       return { register: BLANK_REGISTER, version: null, isVote: false, incarnation: null, isLost: false };
@@ -85,12 +85,13 @@ export class Chains {
 
     const incarnation = found.incarnation ?? '';
     // mutation point: ledger-lost-votes
-    const isCurrent = (stored: Pick<Stored, 'incarnation'>): boolean => stored.incarnation === incarnation;
+    const isCurrent = (stored: Pick<StoredRegister, 'incarnation'>): boolean =>
+      stored.incarnation === incarnation;
     if (isWritten && isCurrent(write))
       return { register: write.register, version, isVote: true, incarnation, isLost: false };
 
     const own = [found, ...found.siblings].filter((one) => one.author === witness);
-    const current = own.flatMap(({ value }) => Stored.safeParse(value).data ?? []).filter(isCurrent);
+    const current = own.flatMap(({ value }) => StoredRegister.safeParse(value).data ?? []).filter(isCurrent);
     const isLost = current.length === 0;
     // A register also seems lost if the URL has led to another node.
     if (isLost) this.#nodes.forget(witness);
@@ -214,7 +215,7 @@ export class Chains {
   }
 
   /** Concurrent values are merged as if the acceptor had seen them all. */
-  #mergeRegisters(all: readonly Stored[]): Register {
+  #mergeRegisters(all: readonly StoredRegister[]): Register {
     const accepted = all.flatMap(({ ballot, entry: sealed }) => {
       const entry = this.#keys.openEntry(sealed, this.#site);
       return entry === null || ballot === undefined ? [] : { ballot, entry };
@@ -375,7 +376,7 @@ async function replace(
   }
 }
 
-function storedOf({ register, incarnation }: NonNullable<Call['write']>): Json {
+function serializeRegister({ register, incarnation }: NonNullable<Call['write']>): Json {
   const { promised, accepted, restoration } = register;
   return {
     promised,

@@ -2,9 +2,10 @@
  * Turns a pair of faults into the steps of one round. The cluster does not recover between the two faults. The second
  * fault hits a node of one site, and the circumstance applies to its neighbour, the other node of that site.
  */
-import { oneOf, shuffled, split } from '../../plugin.ts';
+import { oneOf, shuffled } from '../../plugin.ts';
 import type { Planned, StepBody } from '../../plugin.ts';
 import { layoutOf, sidesOf } from '../ledger/layout.ts';
+import { createCut } from '../scenarios/ledger.ts';
 import { createLedgerSteps } from './state-faults.ts';
 import type { FaultTarget, StateFault } from './state-faults.ts';
 
@@ -97,13 +98,6 @@ function createOutage(nodes: readonly string[], node: string): readonly StepBody
     { spec: { kind: 'kill', nodes: [node] } },
     ...createLedgerSteps('kill-ledger', { nodes, runningNodes: nodes }, [node]),
   ];
-}
-
-function createCut(nodes: readonly string[], side: readonly string[]): StepBody {
-  const otherSide = nodes.filter((node) => !side.includes(node));
-  return {
-    spec: { kind: 'partition', grudges: split(nodes, [side, otherSide]), isolated: side, how: 'drop' },
-  };
 }
 
 function schedule(steps: readonly StepBody[], fromMs: number, toMs: number): readonly Planned[] {

@@ -4,8 +4,7 @@
  */
 import { scheduled, ScenarioUnsupportedError, shuffled } from '../../plugin.ts';
 import type { PlanContext, Planned, Scenario } from '../../plugin.ts';
-import { LEDGER_NODES_MIN } from '../ledger/layout.ts';
-import { LEDGER_SETTINGS } from '../scenarios/ledger.ts';
+import { LEDGER_SETTINGS, requireLedgerNodes } from '../scenarios/ledger.ts';
 import { CIRCUMSTANCES, planPair } from './pair.ts';
 import type { Pair } from './pair.ts';
 import { STATE_FAULTS } from './state-faults.ts';
@@ -70,9 +69,4 @@ function planRounds(
 function isSupported(fault: StateFault, { layout: { nodes }, supports }: PlanContext): boolean {
   const steps = fault.createSteps({ nodes, runningNodes: nodes, victim: nodes[0] ?? '', random: () => 0 });
   return steps.every((step) => !('spec' in step) || supports(step.spec) === null);
-}
-
-function requireLedgerNodes({ layout }: PlanContext): void {
-  if (layout.nodes.length < LEDGER_NODES_MIN)
-    throw new ScenarioUnsupportedError('the ledger needs five real nodes');
 }

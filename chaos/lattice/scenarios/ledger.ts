@@ -62,9 +62,24 @@ export const ledgerRandom = scheduled({
   },
 });
 
+/** Cuts these nodes off from all others, on both lungs. */
+export function createCut(nodes: readonly string[], side: readonly string[]): StepBody {
+  const otherSide = nodes.filter((node) => !side.includes(node));
+  return {
+    spec: { kind: 'partition', grudges: split(nodes, [side, otherSide]), isolated: side, how: 'drop' },
+  };
+}
+
+/** @throws ScenarioUnsupportedError */
+export function requireLedgerNodes({ layout }: PlanContext): void {
+  if (layout.nodes.length < LEDGER_NODES_MIN)
+    throw new ScenarioUnsupportedError('the ledger needs five real nodes');
+}
+
 /** By kind. The gate plays one of each. */
-function singleFailures({ layout: { nodes } }: PlanContext) {
-  if (nodes.length < LEDGER_NODES_MIN) throw new ScenarioUnsupportedError('the ledger needs five real nodes');
+function singleFailures(context: PlanContext) {
+  requireLedgerNodes(context);
+  const { nodes } = context.layout;
   const layout = layoutOf(nodes);
   const held = (step: StepBody, holdMs = HOLD_MS): Failure => ({ ...step, holdMs });
   const cut = (side: readonly string[], lung: 'p2p' | 'http' | 'both') => {
@@ -80,12 +95,7 @@ function singleFailures({ layout: { nodes } }: PlanContext) {
       },
     });
   };
-  const between = (site: string) => {
-    const sides = sidesOf(layout, site, nodes);
-    return held({
-      spec: { kind: 'partition', grudges: split(nodes, sides), isolated: sides[0], how: 'drop' },
-    });
-  };
+  const between = (site: string) => held(createCut(nodes, sidesOf(layout, site, nodes)[0]));
   return {
     nodes: nodes.flatMap((node) => [
       held({ spec: { kind: 'kill', nodes: [node] } }),
