@@ -2,6 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { LatticeClient, LatticeError, type Json } from '../client/index.ts';
 import type { ClockReport } from './core/clocks.ts';
+import { createBackoffFetch } from './backoff-fetch.ts';
 
 export interface NodesOptions {
   /** base URLs, each of one node */
@@ -33,6 +34,7 @@ type TimedIdentity = Awaited<ReturnType<typeof fetchIdentity>> & { readonly requ
 export class Nodes {
   readonly clients: readonly LatticeClient[];
   readonly #options: NodesOptions;
+  readonly #fetch = createBackoffFetch();
   /** by peer id, as last seen */
   readonly #identified = new Map<string, LatticeClient>();
   /** by URL: the request for its identity that is under way */
@@ -47,7 +49,7 @@ export class Nodes {
     const { urls, token } = options;
     this.#options = options;
     this.clients = urls.map(
-      (endpoints) => new LatticeClient({ ...CLIENT, endpoints, ...(token && { token }) }),
+      (endpoints) => new LatticeClient({ ...CLIENT, endpoints, fetch: this.#fetch, ...(token && { token }) }),
     );
   }
 
@@ -129,7 +131,7 @@ export class Nodes {
     if (pending !== undefined) return pending;
 
     const requestedAt = performance.now();
-    const request = fetchIdentity(url, this.#options.token)
+    const request = fetchIdentity(url, this.#options.token, this.#fetch)
       .then((identity) => {
         this.#lastIdentities.set(url, { ...identity, requestedAt });
         return { ...identity, requestedAt };
@@ -149,6 +151,7 @@ export function isNodeFull(error: unknown): boolean {
 export async function fetchIdentity(
   url: string,
   token?: string,
+  fetch = globalThis.fetch,
 ): Promise<NodeIdentity & { readonly clock: ClockRange | null }> {
   const headers = token ? { Authorization: `Bearer ${token}` } : {};
   const init = { headers, signal: AbortSignal.timeout(CLIENT.tryMs) };

@@ -14,7 +14,7 @@ const Pace = z.strictObject({
   /** between two generated operations, in the whole cluster */
   operationEveryMs: everyMs.default(80),
   /** the ledger's payers wait this many times as long as usual */
-  payersSlowdown: z.number().min(1).max(2.5).default(1),
+  payersSlowdown: z.number().min(1).max(5).default(1),
   /** batches of new keys on every node, which make the state large; absent: none */
   bulk: z
     .strictObject({ everyMs, size: z.int().min(1).max(1_000) })

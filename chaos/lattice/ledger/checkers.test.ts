@@ -155,6 +155,11 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
   ])('is excused by %s', (_what, fault, extra) => {
     expect(verdicts({ paid, fault, extra })).toEqual([]);
   });
+
+  it('is excused only by payers that have waited for all but three seconds of that time', () => {
+    expect(verdicts({ paid, payEveryMs: 2_900 })).toEqual(['payments-go-on fail']);
+    expect(verdicts({ paid, payEveryMs: 3_100 })).toEqual([]);
+  });
 });
 
 function balances(
@@ -173,7 +178,8 @@ function verdicts({
   paid = PAID,
   fault = CUT,
   extra = [],
-}: { paid?: readonly Payment[]; fault?: FaultSpec; extra?: readonly Line[] } = {}) {
+  payEveryMs = 1_000,
+}: { paid?: readonly Payment[]; fault?: FaultSpec; extra?: readonly Line[]; payEveryMs?: number } = {}) {
   const issued = Object.entries({ ana: 1_000, bia: 0, caio: 0 });
   const last = new Map(issued);
   for (const { from, to, amount } of paid.filter(({ outcome }) => outcome === 'settled'))
@@ -186,7 +192,7 @@ function verdicts({
     gone: 8_000,
   }) as ['begun', number][];
   const lines: readonly Line[] = [
-    { ...LEDGER.genesis.op({ issued, nodes: NODES }), time: 0 },
+    { ...LEDGER.genesis.op({ issued, nodes: NODES, payEveryMs }), time: 0 },
     ...phases.map(([phase, time]) => ({ ...FAULT.op({ id: 0, phase, ...faultFacts(fault) }), time })),
     ...paid,
     later(FIRST),

@@ -25,8 +25,10 @@ interface Seen {
   readonly reachability: Reachability;
 }
 
-/** Three times the aim of 1 s, as for the nodes' budgets, and the interval of the payers, which is up to 1 s. */
-const PAUSE_LIMIT_MS = 4_000;
+/** How long a site may keep a payer waiting: three times the aim of 1 s, as for the nodes' budgets. */
+const DELAY_LIMIT_MS = 3_000;
+/** A pause includes the interval of the payers. A shorter interval counts as this long. */
+const PAY_INTERVAL_MS_MIN = 1_000;
 /** A site that had no quorum gets this long: its nodes catch up, and its old connections time out. */
 const AFTERMATH_MS = 5_000;
 
@@ -41,6 +43,7 @@ function judge(seen: Seen, clock: UnstarvedClock): Finding {
     ...stops.flatMap((op) => (op.value.state === 'started' ? [] : op.time)),
   ];
   const borne = new Set<number>();
+  const pauseLimitMs = DELAY_LIMIT_MS + Math.max(PAY_INTERVAL_MS_MIN, payments.payEveryMs);
   let pauseMs = 0;
   for (const site of Object.keys(layout?.witnesses ?? {}))
     for (const span of ableSpans(site, seen)) {
@@ -48,7 +51,7 @@ function judge(seen: Seen, clock: UnstarvedClock): Finding {
       for (const { from, to } of pauses.within(site, span.from, span.to)) {
         const ms = Math.round(to - from);
         pauseMs = Math.max(pauseMs, ms);
-        if (clock.isLate(from, to, PAUSE_LIMIT_MS))
+        if (clock.isLate(from, to, pauseLimitMs))
           violations.push({
             what: `${site} had a quorum, and settled nothing for ${ms} ms`,
             at: from,

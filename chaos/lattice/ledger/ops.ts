@@ -46,7 +46,12 @@ export const LEDGER = {
   genesis: eventType(
     'ledger',
     'genesis',
-    z.strictObject({ issued: list(z.tuple([name, z.number()]).readonly()), nodes: list(name) }),
+    z.strictObject({
+      issued: list(z.tuple([name, z.number()]).readonly()),
+      nodes: list(name),
+      /** The interval of the steady payments at each site. Histories of version 2.0 lack it. */
+      payEveryMs: z.number().optional(),
+    }),
   ),
   /** What a process reports: each account's balance, and its smallest share. */
   balances: eventType(

@@ -86,7 +86,11 @@ export class Payers {
       died: ({ node, ...death }) => history.add(LAB.died.op(death, node)),
     });
     history.add(
-      LEDGER.genesis.op({ issued: Object.entries(ISSUED), nodes: cluster.nodes.map(({ name }) => name) }),
+      LEDGER.genesis.op({
+        issued: Object.entries(ISSUED),
+        nodes: cluster.nodes.map(({ name }) => name),
+        payEveryMs: slowdown * EVERY_MS.pay,
+      }),
     );
     const payers = new Payers(lab, ledger);
     await payers.#warmUp().catch((error: unknown) => payers.close().then(() => Promise.reject(error)));

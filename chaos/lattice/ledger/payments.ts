@@ -23,6 +23,8 @@ export class Payments {
   issued: ReadonlyMap<string, number> = new Map();
   /** null: the ledger has not started */
   layout: LedgerLayout | null = null;
+  /** the interval of the steady payments; 0 if the history does not have it */
+  payEveryMs = 0;
   /** when the first and the last steady payment were sent */
   startedAt = Infinity;
   sentUntil = 0;
@@ -46,8 +48,11 @@ export class Payments {
   }
 
   add(op: Op): void {
-    if (LEDGER.genesis.is(op))
-      [this.issued, this.layout] = [new Map(op.value.issued), layoutOf(op.value.nodes)];
+    if (LEDGER.genesis.is(op)) {
+      this.issued = new Map(op.value.issued);
+      this.layout = layoutOf(op.value.nodes);
+      this.payEveryMs = op.value.payEveryMs ?? 0;
+    }
     if (LEDGER.process.is(op)) this.stops.push(op);
     if (LEDGER.balances.is(op)) this.#addReport({ ...op.value, at: op.time });
     if (LEDGER.recorded.is(op)) this.recorded.push(...op.value);

@@ -10,8 +10,16 @@ import type { Pair } from './pair.ts';
 import { STATE_FAULTS } from './state-faults.ts';
 import type { StateFault } from './state-faults.ts';
 
-/** A machine with two cores must have time left to start nodes and refill their stores. */
-const CLIENTS = { ...LEDGER_SETTINGS.clients, payersSlowdown: 2.5 };
+/**
+ * A machine with two cores must have time left to start nodes and refill their stores. At twice this load, two slow
+ * cores are never idle, requests time out, and their retries keep a restarted node from catching up.
+ */
+const CLIENTS = {
+  facts: { writeEveryMs: 3_000, readEveryMs: 500 },
+  scriptEveryMs: 4_000,
+  operationEveryMs: 800,
+  payersSlowdown: 5,
+};
 const COMMON = {
   exceptions: {
     carried: 'a pair can keep a node away for a minute, and two cores then need over 6 s to refill it',
