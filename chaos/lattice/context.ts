@@ -49,9 +49,11 @@ export function contextOf(lab: Lab, schedule: Schedule): Context {
 }
 
 function open(lab: Lab, { settings, seed }: Schedule): Context {
-  const { clients, 'status-every': statusEveryMs, limits } = Settings.parse(settings);
+  const parsed = Settings.parse(settings);
+  const { clients, 'status-every': statusEveryMs, limits, 'time-limit-factor': timeLimitFactor } = parsed;
   const { stoppedMs, absenceMs } = smallLimitsOf(seed);
   if (limits === 'small') lab.history.add(OBSERVED.limits.op({ stoppedMs, absenceMs }));
+  if (timeLimitFactor !== 1) lab.history.add(OBSERVED.timeLimitFactor.op(timeLimitFactor));
   const cluster = lab.cluster as OpenedCluster;
   const clientOf = (node: Member['node'], token: string | null): Member['client'] =>
     cluster.clientOf?.(node) ?? new LatticeClient(() => node.url, token, { timeoutMs: REQUEST_TIMEOUT_MS });

@@ -61,6 +61,8 @@ export const OBSERVED = {
   /** the nodes have small limits: a stopped member counts for `stoppedMs`, and a silent one for `absenceMs` */
   limits: eventType('lattice', 'limits', z.strictObject({ stoppedMs: count, absenceMs: count })),
   cpu: eventType('lattice', 'cpu', CpuSample),
+  /** the scenario multiplies the checkers' time limits by this number */
+  timeLimitFactor: eventType('lattice', 'time-limit-factor', z.int().min(1).max(5)),
   /** this key was readable on the node for the first time */
   seen: observation('seen', key),
   /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */

@@ -31,6 +31,8 @@ export const Settings = z.strictObject({
   'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(200),
   /** `small`: the nodes draw their page sizes, queue lengths and long timers from the seed of the run */
   limits: z.enum(['default', 'small']).default('default'),
+  /** Multiplies the checkers' time limits, for a scenario that leaves the machine no idle time. The report says so. */
+  'time-limit-factor': z.int().min(1).max(5).default(1),
 });
 
 /** The claim of a checker that needs something that only some scenarios do. */

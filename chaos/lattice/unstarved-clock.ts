@@ -24,8 +24,10 @@ export class UnstarvedClock {
   #isGuessed = false;
   #doubt: string | null = null;
   #limitUsed = 0;
+  #limitFactor = 1;
 
   add(op: Op): void {
+    if (OBSERVED.timeLimitFactor.is(op)) this.#limitFactor = op.value;
     if (!OBSERVED.cpu.is(op)) return;
     const [{ ms }, starvedMs] = [op.value, starvedMsOf(op.value)];
     const last = this.#totals.at(-1) ?? { at: op.time - ms, work: 0, timer: 0 };
@@ -48,8 +50,12 @@ export class UnstarvedClock {
     return this.elapsedMs(from, to) < SPEED_MIN * (to - from);
   }
 
-  /** Whether this took longer than its limit. If the machine was too starved to tell, `qualify` says so. */
-  isLate(from: number, to: number, limitMs: number, what: Delayed = 'work'): boolean {
+  /**
+   * Whether this took longer than its limit, times the scenario's `time-limit-factor`. If the machine was too starved
+   * to tell, `qualify` says so.
+   */
+  isLate(from: number, to: number, usualLimitMs: number, what: Delayed = 'work'): boolean {
+    const limitMs = this.#limitFactor * usualLimitMs;
     const ms = to - from - this.starvedMs(from, to, what);
     this.#limitUsed = Math.max(this.#limitUsed, ms / limitMs);
     if (to - from <= limitMs || !this.isTooStarved(from, to)) return ms > limitMs;
@@ -65,8 +71,10 @@ export class UnstarvedClock {
     const numbers = { ...finding.numbers, limit_used_percent_max: Math.round(100 * this.#limitUsed) };
     if (finding.verdict !== 'fail' && this.#doubt !== null)
       return { ...finding, numbers, verdict: 'unknown', detail: this.#doubt };
-    const note = this.#isGuessed ? '; waiting for a processor was not measured, so limits were doubled' : '';
-    return { ...finding, numbers, detail: finding.detail + note };
+    const details = [finding.detail];
+    if (this.#isGuessed) details.push('waiting for a processor was not measured, so limits were doubled');
+    if (this.#limitFactor !== 1) details.push(`the scenario multiplies time limits by ${this.#limitFactor}`);
+    return { ...finding, numbers, detail: details.join('; ') };
   }
 
   /** For one `poll` that begins now. It counts only sampled time, and never runs slower than `SPEED_MIN`. */

@@ -95,13 +95,19 @@ async function provoke(context: Context, cluster: OwnCluster, revoked: RevokedMe
   await time.wait(FIRST_WATCH_MS, signal);
 }
 
-/** @returns null if the node gives no listing */
+/** @returns null if the node gives no listing within the audit's time limit */
 async function countKeys(
   context: Context,
   member: Pick<Member, 'node'>,
   prefix: string,
 ): Promise<string | null> {
   const path = `/api/lattice/state?entries=1&keys=1&prefix=${encodeURIComponent(prefix)}`;
-  const { body } = await ask(context, member, path);
-  return KeysResponse.safeParse(body).data?.keys?.length.toString() ?? null;
+  let count: string | null = null;
+  const hasListing = async (): Promise<boolean> => {
+    const { body } = await ask(context, member, path);
+    count = KeysResponse.safeParse(body).data?.keys?.length.toString() ?? null;
+    return count !== null;
+  };
+  await eventually(context, hasListing, AUDIT_LIMIT_MS);
+  return count;
 }

@@ -20,12 +20,14 @@ const CLIENTS = {
   operationEveryMs: 800,
   payersSlowdown: 5,
 };
+/**
+ * Even at that load, two slow cores have no idle time while a node starts or fetches a minute of records. The usual
+ * limits would then measure the machine. The scenarios with one fault at a time check those limits.
+ */
+const TIME_LIMIT_FACTOR = 3;
 const COMMON = {
-  exceptions: {
-    carried: 'a pair can keep a node away for a minute, and two cores then need over 6 s to refill it',
-  },
   claims: { ledger: true },
-  settings: { ...LEDGER_SETTINGS, clients: CLIENTS, setup: 'bank' },
+  settings: { ...LEDGER_SETTINGS, clients: CLIENTS, setup: 'bank', 'time-limit-factor': TIME_LIMIT_FACTOR },
 } as const;
 
 /** The gate's sample. The seed divides the faults that the cluster supports into pairs, so that each fault occurs. */
