@@ -76,6 +76,11 @@ export function failureOfError(endpoint: string, thrown: unknown): Failed {
   return { failure: isUnreached ? 'not done' : 'unknown', error };
 }
 
+/** Whether an error of `fetch` shows that no connection was made, so that nothing was sent. Always false in browsers. */
+export function isConnectError(error: unknown): boolean {
+  return failureOfError('', error).failure === 'not done';
+}
+
 function textOf(error: unknown, name: string): string {
   const field = fieldOf(error, name);
   return typeof field === 'string' ? field : '';

@@ -2,6 +2,7 @@
 export { LatticeClient } from './client.ts';
 export type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
 export { LatticeError, UnknownOutcomeError } from './errors.ts';
+export { isConnectError } from './failures.ts';
 export type {
   Acknowledgement,
   BatchEntry,

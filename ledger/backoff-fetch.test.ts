@@ -30,7 +30,7 @@ it('delays no request to another node', async () => {
   const up = await startServer(respondOk);
   await stopServer(down.server);
 
-  await expect(backoffFetch(down.url)).rejects.toThrow();
+  await expect(backoffFetch(down.url)).rejects.toThrow('fetch failed');
   expect((await backoffFetch(up.url)).status).toBe(200);
 });
 
@@ -41,7 +41,7 @@ it('delays no request after a connection has broken', async () => {
     else response.end();
   });
 
-  await expect(backoffFetch(`${url}/break`)).rejects.toThrow();
+  await expect(backoffFetch(`${url}/break`)).rejects.toThrow('fetch failed');
   expect((await backoffFetch(url)).status).toBe(200);
 });
 

@@ -2,7 +2,7 @@
  * Limits the attempts to connect to a node that is down. Votes, reads and the upkeep each retry by themselves, and
  * together they would open dozens of TLS connections a second, at the very time when the node tries to start.
  */
-import { failureOfError } from '../client/failures.ts';
+import { isConnectError } from '../client/index.ts';
 
 /** A witness that has come back gets its next request at most this much later. */
 export const RECONNECT_DELAY_MS = 500;
@@ -29,8 +29,7 @@ export function createBackoffFetch(now = () => performance.now()): typeof fetch 
     try {
       return await fetch(input, init);
     } catch (error) {
-      const isUnreachable = failureOfError(origin, error).failure === 'not done';
-      if (isUnreachable) refusals.set(origin, { error, retryAt: now() + RECONNECT_DELAY_MS });
+      if (isConnectError(error)) refusals.set(origin, { error, retryAt: now() + RECONNECT_DELAY_MS });
       throw error;
     }
   };
