@@ -37,6 +37,13 @@ it('makes a pass inconclusive if the machine was too starved, but not a failure'
   expect(clock.qualify(judged([{ what: 'lost', at: null, node: null }], '')).verdict).toBe('fail');
 });
 
+it("multiplies time limits by the scenario's factor, and reports that", () => {
+  const clock = clockOf({ ...OBSERVED.timeLimitFactor.op(3), time: 0 }, starved(0, 10_000, 0));
+  expect(clock.isLate(0, 8_900, 3_000)).toBe(false);
+  expect(clock.isLate(0, 9_100, 3_000)).toBe(true);
+  expect(clock.qualify(judged([], 'fine')).detail).toBe('fine; the scenario multiplies time limits by 3');
+});
+
 it('lets a wait count only sampled time, and end on a machine that stays starved', () => {
   let now = 0;
   const time = { ...MACHINE_TIME, now: () => now };

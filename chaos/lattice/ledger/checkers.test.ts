@@ -156,6 +156,21 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
     expect(verdicts({ paid, fault, extra })).toEqual([]);
   });
 
+  it.each([
+    ['wipe', []],
+    ['kill', ['payments-go-on fail']],
+  ])(
+    'is excused after a %s of a second witness only if that witness has lost its votes',
+    (kind, expected) => {
+      const facts = faultFacts({ kind, nodes: ['node2'] });
+      const extra = (['begun', 'complete', 'lifting', 'lifted', 'gone'] as const).map((phase) => ({
+        ...FAULT.op({ id: 1, phase, ...facts }),
+        time: 100,
+      }));
+      expect(verdicts({ paid, fault: { kind: 'kill', nodes: ['node1'] }, extra })).toEqual(expected);
+    },
+  );
+
   it('is excused only by payers that have waited for all but three seconds of that time', () => {
     expect(verdicts({ paid, payEveryMs: 2_900 })).toEqual(['payments-go-on fail']);
     expect(verdicts({ paid, payEveryMs: 3_100 })).toEqual([]);
