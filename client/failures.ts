@@ -76,7 +76,7 @@ export function failureOfError(endpoint: string, thrown: unknown): Failed {
   return { failure: isUnreached ? 'not done' : 'unknown', error };
 }
 
-/** Whether an error of `fetch` shows that no connection was made, so that nothing was sent. Always false in browsers. */
+/** Whether an error of `fetch` shows that no connection was made, so nothing was sent. Always false in browsers. */
 export function isConnectError(error: unknown): boolean {
   return failureOfError('', error).failure === 'not done';
 }
