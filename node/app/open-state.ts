@@ -225,10 +225,12 @@ async function dropDamaged(
   for (const fault of faults)
     logger.error('the store lost a record', { tag: 'STARTUP', ...describeFault(fault) });
   const { metadata, ...meta } = storage.load().meta ?? { sequence: 0, wallMs: 0, counter: 0, metadata: null };
-  const heard =
-    metadata === null ? [] : decodeMetadata(metadata).members.filter(({ heardAtMs }) => heardAtMs > 0);
+  const storedMembers = metadata === null ? [] : decodeMetadata(metadata).members;
+  const heardByStore = storedMembers.filter(({ heardAtMs }) => heardAtMs > 0).map(({ id }) => id);
+  // A restored store names only the members that were met after the restore.
+  const everHeard = [...new Set([...heardByStore, ...(saved?.heard ?? [])])];
   // The members in a store that replaces a lost one were met after the loss.
-  const members = faults.some(({ isTotal }) => isTotal) ? (saved?.heard ?? null) : heard.map(({ id }) => id);
+  const members = faults.some(({ isTotal }) => isTotal) ? (saved?.heard ?? null) : everHeard;
   const loss = { atMs: Date.now(), members, ...open };
   renewIncarnation(stateDir);
   writeLoss(stateDir, loss);

@@ -52,6 +52,8 @@ type MemberListView = Pick<ReadView, 'hasMemberList' | 'memberListVersion' | 'ge
 export class MemberFile {
   readonly #stateDir: string;
   readonly #core: MemberListView;
+  /** The members that the file named as heard at the start. A restored store does not know that the node met them. */
+  readonly #heardEarlier: ReadonlySet<NodeId>;
   #savedVersion: number | null = null;
   #writing: Promise<void> = Promise.resolve();
   #failure: string | null = null;
@@ -59,6 +61,7 @@ export class MemberFile {
   constructor(core: MemberListView, stateDir: string) {
     this.#core = core;
     this.#stateDir = stateDir;
+    this.#heardEarlier = new Set(readSavedMembers(stateDir)?.heard);
   }
 
   /** Why the last write failed, or null if it succeeded. */
@@ -80,11 +83,12 @@ export class MemberFile {
 
   async #write({ counting, heard, certificates }: MemberSnapshot): Promise<void> {
     const file = join(this.#stateDir, MEMBER_FILE);
+    const everHeard = new Set([...heard, ...counting.filter((id) => this.#heardEarlier.has(id))]);
     try {
       const content = {
         identityCreatedNs: hasCreationTimes(this.#stateDir) ? readIdentityCreationTime(this.#stateDir) : null,
         counting: counting.toSorted(),
-        heard: heard.toSorted(),
+        heard: [...everHeard].toSorted(),
         certificates: certificates.map(({ bytes }) => Buffer.from(bytes).toString('base64')).toSorted(),
       };
       const text = `${JSON.stringify(content, null, 2)}\n`;

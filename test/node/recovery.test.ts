@@ -10,6 +10,7 @@ import { volume } from '../support/volume.ts';
 
 const MAIN = process.env['BUILT_NODE'] ?? '';
 const TIMEOUT_MS = 120_000;
+const LONG_VALUE = 'a long value '.padEnd(300, 'x');
 const RECOVERING = { status: 503, body: { type: 'urn:aethel:problem:recovering', accepted: false } };
 
 interface Member {
@@ -102,6 +103,30 @@ it.each(volume([DAMAGED_PAGE], [DAMAGED_PAGE, OLD_BACKUP]))(
   TIMEOUT_MS,
 );
 
+it.each([
+  { name: 'its whole store', lose: zeroFirstPages },
+  { name: 'one value', lose: damageLongValue },
+])(
+  'a restored node that loses $name before it has met anybody again heals from its former members',
+  async ({ lose }) => {
+    const [a, b, c] = await startCluster();
+    expect((await talk(`${keyUrl(a.url, 'long')}?w=3`, 'PUT', { value: LONG_VALUE })).status).toBe(201);
+    await OLD_BACKUP.prepare?.(a);
+    await Promise.all([a, b, c].map(({ node }) => node.halt()));
+    await OLD_BACKUP.lose(a);
+    a.node.start(a.env);
+    // The write makes the node save what it knows about its members.
+    await until(async () => (await put(a, 'alone')).status < 300 || null, nodes);
+    await a.node.halt();
+
+    lose(a);
+    await startAndAwaitReady(a, b, c);
+    expect(a.node.output).toContain('the store lost a record');
+    expect((await talk(keyUrl(a.url, 'long'))).body['value']).toBe(LONG_VALUE);
+  },
+  TIMEOUT_MS,
+);
+
 it(
   'an operator can end a recovery, and the audit log shows that',
   async () => {
@@ -190,6 +215,13 @@ function createOnly(member: Member, path: string): Promise<Answer> {
 function zeroFirstPages({ stateDir }: Member): void {
   const file = join(stateDir, 'store', 'data.mdb');
   writeFileSync(file, readFileSync(file).fill(0, 0, 8_192));
+}
+
+/** Changes every copy of the value, because unused pages of the database may hold old copies. */
+function damageLongValue({ stateDir }: Member): void {
+  const file = join(stateDir, 'store', 'data.mdb');
+  const damaged = readFileSync(file, 'latin1').replaceAll(LONG_VALUE, LONG_VALUE.toUpperCase());
+  writeFileSync(file, damaged, 'latin1');
 }
 
 function runCommand({ node, env }: Member, ...words: readonly string[]) {
