@@ -1,8 +1,9 @@
 /**
  * Audits that every node still refuses each member that was revoked at any earlier time of the run (P6).
  *
- * A revoked member keeps running, and tries both lungs by itself. A record that has leaked stays where it is, so each
- * audit also finds the leaks since the previous one. In addition, the lab sends a request under the member's identity.
+ * The latest revoked member keeps running, and tries both lungs by itself. A record that has leaked stays where it is,
+ * so each audit also finds the leaks since the previous one. In addition, the lab sends a request under the identity of
+ * every revoked member.
  */
 import { KeysResponse } from '../../../node/http/schemas.ts';
 import { BUDGETS_MS } from '../budgets.ts';
@@ -26,9 +27,20 @@ const watched = new WeakSet<RevokedMember>();
 
 /** Starts the revoked members that are down, and gives each of them and the cluster a new record to leak. */
 export async function provokeRevokedMembers(context: Context, cluster: OwnCluster): Promise<void> {
-  await Promise.all(
-    getExclusions(cluster).revokedMembers.map((revoked) => provoke(context, cluster, revoked)),
-  );
+  const active = getExclusions(cluster).revokedMembers.filter(({ isRetired }) => !isRetired);
+  await Promise.all(active.map((revoked) => provoke(context, cluster, revoked)));
+}
+
+/**
+ * Ends the processes of all revoked members but the latest. Call it after an audit. A revoked member needs as much CPU
+ * time as an honest node, so a run with many revocations would otherwise starve the cluster.
+ */
+export async function retireEarlierRevokedMembers(cluster: OwnCluster): Promise<void> {
+  const running = getExclusions(cluster).revokedMembers.filter(({ node }) => node.state === 'running');
+  for (const revoked of running.slice(0, -1)) {
+    revoked.isRetired = true;
+    await revoked.node.kill();
+  }
 }
 
 /** @param running the members to try */
@@ -38,7 +50,9 @@ export async function auditRevokedMembers(
   running: readonly Member[],
 ): Promise<void> {
   // A member that has not run since its revocation may be unknown as revoked to nodes that have not recovered.
-  const revokedMembers = getExclusions(cluster).revokedMembers.filter(({ node }) => node.state === 'running');
+  const revokedMembers = getExclusions(cluster).revokedMembers.filter(
+    ({ node, isRetired }) => isRetired || node.state === 'running',
+  );
   if (revokedMembers.length === 0) return;
   const { used } = await readClusterKeys(cluster);
 
@@ -63,6 +77,7 @@ export async function auditRevokedMembers(
       }),
     );
 
+    if (revoked.isRetired) continue;
     const leaked = await countKeys(context, revoked, secret);
     const record = recorder(context, revoked, revokedStaysOut.name);
     record({ what: 'keys that members wrote after its revocation', wanted: ['0'], found: leaked });

@@ -21,7 +21,11 @@ import { auditHealth } from './health.ts';
 import { auditLinks } from './links.ts';
 import type { AuditPart } from './part.ts';
 import { auditRemovedKeys } from './removed-keys.ts';
-import { auditRevokedMembers, provokeRevokedMembers } from './revoked-members.ts';
+import {
+  auditRevokedMembers,
+  provokeRevokedMembers,
+  retireEarlierRevokedMembers,
+} from './revoked-members.ts';
 import { RevokedPusher } from './revoked-pusher.ts';
 import { auditWrites } from './writes.ts';
 
@@ -68,6 +72,7 @@ async function audit(context: Context, healedAt: number): Promise<void> {
     canCountConnections(cluster.backend) && run(poolsRecover, auditConnections),
     auditExclusions(context),
   ]);
+  if (cluster.backend !== 'simulated') await retireEarlierRevokedMembers(cluster);
   context.progress('audited');
 }
 

@@ -17,6 +17,8 @@ export interface RevokedMember {
   readonly identity: Signer;
   /** What the member wrote first after its revocation. The list is empty until the member runs again. */
   readonly records: SignedRecord[];
+  /** The member's process has run and was ended for good. The lab goes on using the member's identity and records. */
+  isRetired: boolean;
 }
 
 const EXCLUSIONS = new WeakMap<LatticeCluster, Exclusions>();

@@ -1,7 +1,7 @@
 /**
  * An extra member joins and is killed, and the operator revokes it while it is down. The member then runs again with
- * its old store until the end of the run. It never learns of the revocation, so only the other members keep it out.
- * The fault affects no honest node, and lifting it changes nothing.
+ * its old store, until the audit after the next revocation or the end of the run. It never learns of the revocation,
+ * so only the other members keep it out. The fault affects no honest node, and lifting it changes nothing.
  */
 import { z } from 'zod';
 import { decodeRecord } from '../../../node/protocol/state/record.ts';
@@ -63,7 +63,7 @@ export const revocation: FaultKind<FaultSpec, OwnCluster> = {
   fields: {},
   effect: 'none',
   docs: {
-    does: 'An extra node joins, and is revoked while it is down. It then runs unchanged until the run ends.',
+    does: 'An extra node joins, and is revoked while it is down. It then runs unchanged until a later one replaces it.',
     proof: 'It had a link on each lung and exchanged writes with a member. The revocation was accepted.',
   },
   examples: () => ({ 'an extra member': {} }),
@@ -132,7 +132,7 @@ async function addExtraMember(cluster: OwnCluster, checks: Check[]): Promise<Rev
   extraMemberCount += 1;
   const node = await cluster.startDetached(`revoked${extraMemberCount}`);
   const seed = Buffer.from(await node.onState('base64 <identity.key'), 'base64');
-  const extra = { node, identity: identityFromSeed(seed), records: [] };
+  const extra = { node, identity: identityFromSeed(seed), records: [], isRetired: false };
   await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
   checks.push(...(await checkMembership(cluster, extra)));
 
