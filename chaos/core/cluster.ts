@@ -100,8 +100,12 @@ export interface ClusterNode {
   readonly clock?: NodeClock;
   /** the disk that holds its state; replicas may share one. null: this node has none */
   readonly disk?: NodeDisk | null;
-  /** Writes a value of this length as a client would, to prove that a disk is full. `answer` is for the report. */
-  tryWrite?(characters: number): Promise<{ readonly isAccepted: boolean; readonly answer: string }>;
+  /**
+   * Writes a value of this length as a client would, to prove that a disk is full. `answer` is for the report.
+   *
+   * @returns null if the node states that it refuses writes for a reason other than its disk
+   */
+  tryWrite?(characters: number): Promise<{ readonly isAccepted: boolean; readonly answer: string } | null>;
   /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
   onState?(script: string): Promise<string>;
   /** Changes the whole state of the stopped or frozen node. */

@@ -53,12 +53,15 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
   });
 }
 
-/** @returns nothing for a node to which the lab cannot write by itself */
+/** @returns nothing for a node to which the lab cannot write, or whose refusal says nothing about the disk */
 async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly Check[]> {
   if (node.tryWrite === undefined) return [];
-  let { isAccepted, answer } = await node.tryWrite(isFull ? LARGE : SMALL);
-  for (let count = 1; isFull && isAccepted && count < WRITES_MAX; count += 1)
-    ({ isAccepted, answer } = await node.tryWrite(LARGE));
+  let result = await node.tryWrite(isFull ? LARGE : SMALL);
+  for (let count = 1; isFull && result?.isAccepted === true && count < WRITES_MAX; count += 1)
+    result = await node.tryWrite(LARGE);
+  if (result === null) return [];
+
+  const { isAccepted, answer } = result;
   const claim = `${node.name}: a write is ${isFull ? 'not ' : ''}acknowledged (${answer})`;
   return [{ claim, holds: isAccepted !== isFull }];
 }

@@ -8,6 +8,7 @@ import { TRIAL_KEYS } from './trial-keys.ts';
 const TIMEOUT_MS = 3_000;
 /** Enough keys that large values under them exceed the free space of any store. */
 const KEYS = 200;
+const HEALING = 'urn:aethel:problem:healing';
 let count = 0;
 
 interface Asked {
@@ -43,14 +44,18 @@ export async function timeOf(node: Asked): Promise<number | null> {
   return asking(node, (client) => client.time()).catch(() => null);
 }
 
-/** @param characters how large the value is */
+/**
+ * @param characters how large the value is
+ * @returns null if the node is healing, because it then refuses every write whatever the state of its disk is
+ */
 export async function tryWriteTo(
   node: Asked,
   characters: number,
-): Promise<{ readonly isAccepted: boolean; readonly answer: string }> {
+): Promise<{ readonly isAccepted: boolean; readonly answer: string } | null> {
   count += 1;
   const key = `${TRIAL_KEYS}${count % KEYS}`;
   const result = await asking(node, (client) => client.put(key, 'x'.repeat(characters)));
+  if (result.problemType === HEALING) return null;
   return result.outcome === 'ok'
     ? { isAccepted: true, answer: 'taken' }
     : { isAccepted: false, answer: `${result.outcome}: ${result.reason}` };

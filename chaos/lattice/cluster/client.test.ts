@@ -1,6 +1,7 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
+import { tryWriteTo } from './ask-node.ts';
 import { LatticeClient, NodeUnreachableError } from './client.ts';
 
 const ROOT = 'e'.repeat(64);
@@ -25,6 +26,19 @@ function clientOf(server: http.Server, timeoutMs = 10_000): LatticeClient {
   const { port } = server.address() as AddressInfo;
   return new LatticeClient(() => `http://127.0.0.1:${port}`, null, { timeoutMs });
 }
+
+it.each([
+  ['storage', { isAccepted: false, answer: 'info: 503 not so' }],
+  ['healing', null],
+])(
+  'takes the problem "%s" as evidence of a full disk only if the disk can cause it',
+  async (code, expected) => {
+    const server = await answering(json(503, { ...REFUSED, type: `urn:aethel:problem:${code}` }));
+    const { port } = server.address() as AddressInfo;
+    expect(await tryWriteTo({ url: `http://127.0.0.1:${port}`, apiToken: null }, 1)).toEqual(expected);
+    server.close();
+  },
+);
 
 describe('what a write came to', () => {
   it.each([

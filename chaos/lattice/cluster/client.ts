@@ -103,6 +103,8 @@ interface Answer {
 export interface WriteResult {
   readonly outcome: 'ok' | 'fail' | 'info';
   readonly reason: string;
+  /** the `type` of the node's problem+json response, if there was one */
+  readonly problemType?: string | undefined;
 }
 
 /** The node gave no usable answer. */
@@ -206,6 +208,7 @@ export class LatticeClient implements NodeClient, HttpCalls {
       return {
         outcome: isUntouched ? 'fail' : 'info',
         reason: `${status} ${problem?.detail ?? 'without problem+json'}`,
+        problemType: problem?.type,
       };
     } catch (error) {
       const reason = errorMessage(error);
