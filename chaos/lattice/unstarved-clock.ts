@@ -37,6 +37,11 @@ export class UnstarvedClock {
     this.#isGuessed ||= op.value.cluster === null;
   }
 
+  /** Whether the scenario has a `time-limit-factor`, and so expects to leave the machine no idle time. */
+  get hasLongerLimits(): boolean {
+    return this.#limitFactor > 1;
+  }
+
   /** @param from and `to` on the history's clock */
   starvedMs(from: number, to: number, what: Delayed = 'work'): number {
     return this.#starvedUntil(to, what) - this.#starvedUntil(from, what);

@@ -80,6 +80,21 @@ describe('mode-honesty', () => {
     expect(judge(modeHonesty, [header('simulated'), ...run(cut('http'), lines)]).verdict).toBe(verdict);
   });
 
+  it.each([
+    { factor: 1, starvedShare: 0.4, verdict: 'fail' },
+    { factor: 3, starvedShare: 0, verdict: 'fail' },
+    { factor: 3, starvedShare: 0.4, verdict: 'pass' },
+  ])('excuses giving up a starved peer only under longer limits: %j', ({ factor, starvedShare, verdict }) => {
+    const lines = [
+      { ...OBSERVED.timeLimitFactor.op(factor), time: 0 },
+      starved(0, END, starvedShare),
+      status('a', 2_000, 'P2P', 2, 0),
+      status('a', 22_000, 'P2P', 2, 2),
+      status('a', 35_000, 'P2P', 2, 1),
+    ];
+    expect(judge(modeHonesty, [header('simulated'), ...run(cut('http'), lines)]).verdict).toBe(verdict);
+  });
+
   it('expects the forced lung', () => {
     const forced = { ...OBSERVED.force.op('HTTP', 'a'), time: 30_000 };
     expect(judge(modeHonesty, run(cut('http'), [forced])).verdict).toBe('fail');

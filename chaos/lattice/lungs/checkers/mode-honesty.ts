@@ -98,13 +98,15 @@ class ModeHonesty implements Checking {
     statuses: readonly OpOf<typeof OBSERVED.status>[],
     periods: readonly Period[],
   ): readonly Violation[] {
+    // The nodes' own timeouts do not grow with a scenario's limits, so a starved peer really responds too late.
+    const delayed = this.#clock.hasLongerLimits ? 'work' : 'timer';
     const before = new Map<string, { readonly httpUp: number; readonly hadAllAt: number }>();
     return statuses.flatMap(({ node, time: at, value: { httpUp } }) => {
       const last = before.get(node) ?? { httpUp: 0, hadAllAt: -Infinity };
       const hadAllAt = last.httpUp >= this.#nodes.length - 1 ? at : last.hadAllAt;
       before.set(node, { httpUp, hadAllAt });
       const isStalled = (): boolean =>
-        this.#clock.starvedMs(at - STALL.withinMs, at, 'timer') >= STALL.starvedMs;
+        this.#clock.starvedMs(at - STALL.withinMs, at, delayed) >= STALL.starvedMs;
       if (httpUp >= last.httpUp || isStalled()) return [];
       // A node cannot give up a peer that it has not regained since an earlier fault.
       const since = Math.max(at - REGAIN_MS, hadAllAt - AFTERMATH_MS);
