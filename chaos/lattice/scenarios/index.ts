@@ -38,7 +38,6 @@ const CLUSTERS = {
     'failpoints',
     'revocation',
     'rollback',
-    'ledger',
   ],
 };
 
@@ -49,11 +48,13 @@ export const GATE: readonly GateEntry[] = [
   { scenario: shipped('clock-jump'), backend: 'simulated' },
   ...Object.entries(CLUSTERS).flatMap(([cluster, names]) =>
     names.map((name) => ({
-      scenario: name === ledger.name ? ledger : shipped(name),
+      scenario: shipped(name),
       cluster,
       quick: QUICK.has(name),
     })),
   ),
+  // The ledger leaves two cores no time for what earlier chapters leave behind, such as a revoked member's process.
+  { scenario: ledger },
   { scenario: pairsSample },
 ];
 
