@@ -74,7 +74,7 @@ async function fuzz(lung: LungName): Promise<void> {
     await awaitReady(victim);
     await checkConvergence();
   } catch (error) {
-    throw new Error(describeFailure(error));
+    throw new Error(describeFailure(error), { cause: error });
   }
 }
 

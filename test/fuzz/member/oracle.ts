@@ -64,7 +64,8 @@ export async function readAllValues(url: string): Promise<ReadonlyMap<string, un
 
 async function read<T>(url: string, schema: z.ZodType<T>): Promise<T> {
   const { status, body } = await talk(url, 'GET', undefined, {}, REQUEST_TIMEOUT_MS);
-  assert.equal(status, 200, `${url} responds with ${status}: ${JSON.stringify(body)}`);
+  // A listing may contain a value of the liar that is nested too deeply for JSON.stringify.
+  if (status !== 200) assert.fail(`${url} responds with ${status}: ${JSON.stringify(body)}`);
 
   const parsed = schema.safeParse(body);
   assert(parsed.success, `the response of ${url} breaks its schema: ${parsed.error?.message}`);
