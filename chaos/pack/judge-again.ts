@@ -40,7 +40,14 @@ export interface Targets {
 }
 
 /** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes. */
-const WATCHING: ReadonlySet<string> = new Set(['run', 'status', 'unreachable', 'limits', 'cpu']);
+const WATCHING: ReadonlySet<string> = new Set([
+  'run',
+  'status',
+  'unreachable',
+  'limits',
+  'time-limit-factor',
+  'cpu',
+]);
 
 /** Throws RunUnreadableError. */
 export async function judgeAgain(
