@@ -1,7 +1,7 @@
 /** The calls of the HTTP API, as methods. */
 import { LatticeError, UnknownOutcomeError } from './errors.ts';
 import { PROBLEM } from './failures.ts';
-import { parse, stringify } from './json.ts';
+import { parseResponse, stringify } from './json.ts';
 import { Nodes, type Request } from './nodes.ts';
 import type { ClientOptions, PutOptions, Range, WriteOptions } from './options.ts';
 import { queryOf } from './query.ts';
@@ -135,7 +135,7 @@ export class LatticeClient {
 
   async #read<T>(path: string, session: string, signal?: AbortSignal): Promise<T> {
     const { text, isCutOff } = await this.#nodes.call({ kind: 'read', path, session, signal });
-    return { ...(parse(text) as T), ...(isCutOff && { stale: true }) };
+    return { ...(parseResponse(text) as T), ...(isCutOff && { stale: true }) };
   }
 
   #writeKeys<T>(

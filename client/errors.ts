@@ -1,6 +1,6 @@
 /** How calls fail. */
 
-/** A node refused the call, or no node could be reached (`status` 0). */
+/** A node refused the call, no node could be reached (`status` 0), or the response is unreadable (`status` 200). */
 export class LatticeError extends Error {
   override readonly name: string = 'LatticeError';
   /** HTTP status; 0: there was no answer */

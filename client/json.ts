@@ -2,6 +2,7 @@
  * JSON that keeps a value as it is, or refuses it. JSON.stringify turns NaN into null, -0 into 0, a Map into {} and a
  * Date into a string, and drops undefined. JSON.parse rounds long numbers.
  */
+import { LatticeError } from './errors.ts';
 
 /** Nodes accept no deeper body. The limit also ends a cycle. */
 const DEPTH_MAX = 128;
@@ -42,6 +43,20 @@ export function stringify(value: unknown, place: string, depth = 0): string {
 
 function notJson(place: string, what: string): TypeError {
   return new TypeError(`Nothing was written: ${place.slice(0, 200)} is ${what}, which JSON cannot hold.`);
+}
+
+/**
+ * Parses the body of a successful response.
+ *
+ * @throws LatticeError if it is not JSON, or has a value that cannot be read exactly. Only a faulty member can store
+ *   such a value, and that must not look like a bug in the caller.
+ */
+export function parseResponse(text: string): unknown {
+  try {
+    return parse(text);
+  } catch (cause) {
+    throw new LatticeError(`The node's response cannot be read. ${String(cause)}`, 200, {}, { cause });
+  }
 }
 
 /** @throws SyntaxError; RangeError for a number that may be rounded, which only a faulty member can store */

@@ -1,7 +1,7 @@
 /** A watch that reconnects when its connection is lost or its node is cut off, and says when that does not help. */
 import { LatticeError } from './errors.ts';
 import { PROBLEM } from './failures.ts';
-import { parse } from './json.ts';
+import { parseResponse } from './json.ts';
 import { CALL_MS, pause, pauseAfter, type Nodes } from './nodes.ts';
 import type { ClientOptions } from './options.ts';
 import { queryOf } from './query.ts';
@@ -42,7 +42,7 @@ export async function* watch<T = Json>(
         failures = 0;
         cursor = news.id;
         if (news.data !== '')
-          yield { type: news.event, cursor, ...(parse(news.data) as object) } as Change<T>;
+          yield { type: news.event, cursor, ...(parseResponse(news.data) as object) } as Change<T>;
       }
     }
     await pause(pauseAfter(failures), signal).catch(() => undefined);

@@ -18,7 +18,7 @@ import { LatticeError, type Json, type LatticeClient, type Sibling } from '../cl
 import { Backlog } from './backlog.ts';
 import { Book, type Kept } from './core/book.ts';
 import { BLANK_REGISTER, type Call, type Reading, type Register } from './core/proposer.ts';
-import { isRecovery, type Entry } from './core/schema.ts';
+import { isRecovery, Sealed, type Entry } from './core/schema.ts';
 import { oldestOf, quorumOf, type State } from './core/state.ts';
 import { jsonIn, type Keys, type Statement } from './keys.ts';
 import type { Nodes } from './nodes.ts';
@@ -233,9 +233,11 @@ export class Chains {
   }
 
   #entriesIn(values: readonly Json[], site: string, sequence: number): readonly Entry[] {
+    // The schema comes first, because comparing two deeply nested values would overflow the stack.
+    const wellFormed = values.flatMap((value) => Sealed.safeParse(value).data ?? []);
     // Two nodes may have been given the same entry.
-    const distinct = values.filter(
-      (one, i) => values.findIndex((other) => isDeepStrictEqual(one, other)) === i,
+    const distinct = wellFormed.filter(
+      (one, i) => wellFormed.findIndex((other) => isDeepStrictEqual(one, other)) === i,
     );
     const entries = distinct.flatMap((value) => this.#keys.openEntry(value, site) ?? []);
     return entries.filter((entry) => entry.sequence === sequence);

@@ -6,7 +6,7 @@
  * ever overwritten to make room. All methods throw LatticeError if the node fails.
  */
 import type { Json, LatticeClient } from '../client/index.ts';
-import { Header, type Genesis } from './core/schema.ts';
+import { Header, Sealed, type Genesis } from './core/schema.ts';
 import { jsonIn } from './keys.ts';
 import { freeSlots, readSlots, storeInPool, type Slot } from './slots.ts';
 
@@ -82,6 +82,6 @@ export class Ring {
 
 /** @returns 0 if the value is no entry */
 function parseSequence(value: Json): number {
-  const header = jsonIn(String(Reflect.get(Object(value), 'header')));
+  const header = jsonIn(Sealed.shape.header.safeParse(Reflect.get(Object(value), 'header')).data ?? '');
   return Header.shape.sequence.safeParse(Reflect.get(Object(header), 'sequence')).data ?? 0;
 }

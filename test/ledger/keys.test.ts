@@ -1,6 +1,6 @@
 /** How the ledger stores entries, checkpoints and the backlog of its archive, on one real node. */
 import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
-import { LatticeClient } from '../../client/index.ts';
+import { LatticeClient, LatticeError } from '../../client/index.ts';
 import { createArchiveFile } from '../../ledger/archive.ts';
 import { Chains, isBehindPage, PAGE } from '../../ledger/chains.ts';
 import { beginnings, Book, type Snapshot } from '../../ledger/core/book.ts';
@@ -12,6 +12,8 @@ import { Nodes } from '../../ledger/nodes.ts';
 
 const TIME = 1_800_000_000_000;
 const RING_SIZE = 32;
+/** The deepest value that fits into a record. Only a faulty member can store it. */
+const DEEP_JSON = '['.repeat(32_000) + ']'.repeat(32_000);
 
 let cluster: RealCluster;
 let client: LatticeClient;
@@ -79,6 +81,53 @@ it('returns the files of the backlog, but no forged one', async () => {
     files.push([name, content.toString('hex')]);
   expect(files).toEqual([[file.name, file.content.toString('hex')]]);
 });
+
+describe('a foreign value in the keys of a site', () => {
+  afterEach(() => import.meta.jest.restoreAllMocks());
+
+  it.each([
+    { name: 'a header that cannot become a text', json: '{"header":{"toString":0}}' },
+    { name: 'a deeply nested header', json: `{"header":${DEEP_JSON}}` },
+    { name: 'a deeply nested value', json: DEEP_JSON },
+  ])('is ignored if it is $name', async ({ json }) => {
+    addSiblingsToResponses(json);
+    const { chains, book, beginning, append, keepCheckpoint } = createSite();
+    const entries = await append(3);
+    await chains.publishArchived(entries, 1);
+    const reader = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
+
+    const page = await chains.read(reader, 'north', 1);
+    expect(page.entries.map(({ hash }) => hash)).toEqual(entries.map(({ hash }) => hash));
+    expect(await chains.scrub(book.entries, book.state)).toEqual({ lost: [], contested: [] });
+    expect(await keepCheckpoint()).toBe('kept');
+    expect(await chains.restore(reader, beginning.state)).toBeInstanceOf(Book);
+  });
+
+  // Any other kind of error ends the process.
+  it.each([
+    { name: 'a number that does not fit a double', json: '12345678901234567890123' },
+    { name: 'deeply nested under an escaped name', json: String.raw`{"\n":${DEEP_JSON}}` },
+  ])('fails the read with a LatticeError if it is $name', async ({ json }) => {
+    const { chains, append } = createSite();
+    await append(1);
+    addSiblingsToResponses(json);
+    const reader = new LatticeClient({ endpoints: cluster.nodes[0]?.url ?? '' });
+
+    await expect(chains.read(reader, 'north', 1)).rejects.toBeInstanceOf(LatticeError);
+  });
+});
+
+/** Makes every key seem to have two more concurrent values, as if two faulty members had written this JSON text. */
+function addSiblingsToResponses(json: string): void {
+  const realFetch = globalThis.fetch;
+  const sibling = `{"value":${json}}`;
+  import.meta.jest.spyOn(globalThis, 'fetch').mockImplementation(async (url, init) => {
+    const response = await realFetch(url, init);
+    const text = await response.text();
+    const changed = text.replaceAll('"siblings":[]', () => `"siblings":[${sibling},${sibling}]`);
+    return new Response(changed, response);
+  });
+}
 
 /** A new ledger, in which every third entry ends a segment. Its checkpoints have several parts. */
 function createSite() {
