@@ -140,8 +140,8 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
     const remedy = `Start or reconnect ${members}. If they are gone for good: aethel member forget ID.`;
     if (core.countsForQuorum) return `${remedy} Or admit this new node again while it runs.`;
     return (
-      `${remedy} To override this, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart; confirmed ` +
-      'writes and revocations may then be missing (docs/how-to/recover.md).'
+      `${remedy} To override this, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart. ` +
+      'In both cases, confirmed writes and revocations may then be missing (docs/how-to/recover.md).'
     );
   };
 

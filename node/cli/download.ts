@@ -86,8 +86,15 @@ function isReplaceable(file: string): boolean {
   return lstatSync(file, { throwIfNoEntry: false })?.isFile() ?? true;
 }
 
-async function openBackup({ node, has }: Call, path: string): Promise<IncomingMessage> {
+async function openBackup({ node, has, warn }: Call, path: string): Promise<IncomingMessage> {
   const response = await node().open(path);
+  // The backup is not refused, because this node may have the only copy of some records.
+  if ('aethel-recovering' in response.headers)
+    warn(
+      'this node is recovering from a loss, so its backup may lack confirmed writes; ' +
+        'keep the earlier backups, and take one at another node',
+    );
+
   if (!('aethel-incomplete' in response.headers) || has('incomplete')) return response;
   response.destroy();
   throw new CommandError(

@@ -89,8 +89,9 @@ it.each(volume([DAMAGED_PAGE], [DAMAGED_PAGE, OLD_BACKUP]))(
       nodes,
     );
     await expect(runCommand(a, 'doctor')).rejects.toMatchObject({
-      stdout: expect.stringContaining('accept-loss'),
+      stdout: expect.stringMatching(/member forget ID.*accept-loss.*In both cases, confirmed writes/),
     });
+    expect((await runCommand(a, 'backup', 'during.aethel')).stderr).toContain('may lack confirmed writes');
 
     await a.node.halt();
     await startAndAwaitReady(a);
@@ -99,6 +100,7 @@ it.each(volume([DAMAGED_PAGE], [DAMAGED_PAGE, OLD_BACKUP]))(
     await startAndAwaitReady(b);
     await until(async () => !existsSync(join(a.stateDir, 'recovering')) || null, nodes);
     expect((await createOnly(a, 'paid-17?w=majority')).status).toBe(412);
+    expect((await runCommand(a, 'backup', 'after.aethel')).stderr).toBe('');
   },
   TIMEOUT_MS,
 );

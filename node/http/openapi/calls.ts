@@ -322,7 +322,8 @@ export const CALLS: readonly Call[] = [
       'For operators who may read all keys. The answer is a file with all records, their signatures and the ' +
       'signed root of one moment; clients may write meanwhile. A file that is cut off is no backup. The commands ' +
       '`backup`, `verify` and `restore` of `aethel` write and read it; docs/reference/protocol.md describes it. ' +
-      'One backup at a time. A full node that lacks records of other members adds the header `Aethel-Incomplete`.',
+      'One backup at a time. A full node that lacks records of other members adds the header `Aethel-Incomplete`. ' +
+      'A node that is recovering from a loss, and so may lack confirmed writes, adds `Aethel-Recovering`.',
     query: schemas.BackupQuery,
     answers: { 200: 'The file, as `application/vnd.aethel.backup`.' },
     problems: [...GUARDED, 'internal', 'healing', 'catching-up', 'stopping'],

@@ -23,7 +23,8 @@ export function backupRoutes(
   logger: Pick<Logger, 'warn'>,
 ): Router {
   let isTaken = false;
-  const isIncomplete = (): boolean => api.conditions().some(({ name }) => name === 'missing_records');
+  const hasCondition = (wanted: string): boolean => api.conditions().some(({ name }) => name === wanted);
+  const isIncomplete = (): boolean => hasCondition('missing_records');
   const router = newRouter();
 
   router
@@ -76,6 +77,7 @@ export function backupRoutes(
     const pieces = api.backup(held);
     response.status(200).set({ 'Content-Type': 'application/vnd.aethel.backup' });
     if (isIncomplete()) response.set('Aethel-Incomplete', 'full');
+    if (hasCondition('recovering')) response.set('Aethel-Recovering', 'true');
     if (response.req.method === 'HEAD') {
       response.end();
       return;
