@@ -20,7 +20,9 @@ export interface Failed {
 export const PROBLEM = 'urn:aethel:problem:';
 /** Problems which mean that the node did not act, although they lack `"accepted": false`. */
 const NOT_DONE: ReadonlySet<string> = new Set(
-  ['starting', 'catching-up', 'unavailable', 'healing', 'unknown-host'].map((slug) => PROBLEM + slug),
+  ['starting', 'catching-up', 'unavailable', 'healing', 'unknown-host', 'request-timeout'].map(
+    (slug) => PROBLEM + slug,
+  ),
 );
 /** Error codes which mean that no connection was made, unless a read or a write has failed. */
 const UNREACHED = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|UND_ERR_CONNECT_TIMEOUT)$/;

@@ -89,6 +89,14 @@ it('corrects its deadlines when its clock is behind that of the node', async () 
   expect(asked).toEqual(['a', 'a', 'a']);
 });
 
+it('repeats a conditional write that the node has not received in time', async () => {
+  // A node closes an unused connection with this problem, and a request may be in transit just then.
+  const responses = [problem(408, 'request-timeout')];
+  const { client, asked } = scripted({ a: (init) => (responses.shift() ?? written)(init) });
+  await client.put('k', 1, { ifNoneMatch: '*' });
+  expect(asked).toEqual(['a', 'a']);
+});
+
 it('watches at the next node when a proxy answers with a page', async () => {
   const { client } = scripted({
     a: async () => new Response('<h1>Bad gateway</h1>', { status: 502 }),

@@ -2,13 +2,12 @@
 import http from 'node:http';
 import { ANSWER_LIMIT_MS } from '../../plugin.ts';
 import type { Answer } from '../../plugin.ts';
-import { LatticeClient } from './client.ts';
+import { HEALING, LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
 const TIMEOUT_MS = 3_000;
 /** Enough keys that large values under them exceed the free space of any store. */
 const KEYS = 200;
-const HEALING = 'urn:aethel:problem:healing';
 let count = 0;
 
 interface Asked {

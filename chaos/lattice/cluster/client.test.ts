@@ -3,6 +3,7 @@ import type { AddressInfo } from 'node:net';
 import { once } from 'node:events';
 import { tryWriteTo } from './ask-node.ts';
 import { LatticeClient, NodeUnreachableError } from './client.ts';
+import { fetchFromNode } from './probe-fetch.ts';
 
 const ROOT = 'e'.repeat(64);
 const WRITTEN = { success: true, key: 'k', version: 'v', merkle_root: ROOT, acks: 1 };
@@ -39,6 +40,18 @@ it.each([
     server.close();
   },
 );
+
+it.each([
+  { problems: ['request-timeout'], status: 200 },
+  { problems: ['request-timeout', 'request-timeout'], status: 408 },
+  { problems: ['too-late'], status: 408 },
+])('repeats a probe once, and only if the node has not received it: %j', async ({ problems, status }) => {
+  const responses = problems.map((slug) => json(408, { type: `urn:aethel:problem:${slug}` }));
+  const server = await answering((response) => (responses.shift() ?? json(200, {}))(response));
+  const { port } = server.address() as AddressInfo;
+  expect((await fetchFromNode(`http://127.0.0.1:${port}`, {})).status).toBe(status);
+  server.close();
+});
 
 describe('what a write came to', () => {
   it.each([

@@ -11,6 +11,7 @@ import type { SignedRecord } from '../../../node/protocol/state/record.ts';
 import type { Signer } from '../../../node/protocol/state/signature.ts';
 import { encodeRequest } from '../../../node/protocol/sync/codec.ts';
 import { lungKeysOf, noiseMessage1 } from './handshakes.ts';
+import { fetchFromNode } from './probe-fetch.ts';
 
 /** The first byte of a request says what the request contains. */
 const HANDSHAKE = Uint8Array.of(1);
@@ -99,7 +100,7 @@ async function post(
 ): Promise<{ status: number; body: Buffer } | null> {
   try {
     const signal = AbortSignal.timeout(RESPONSE_LIMIT_MS);
-    const response = await fetch(url + SYNC_PATH, {
+    const response = await fetchFromNode(url + SYNC_PATH, {
       method: 'POST',
       body: Buffer.concat(parts),
       signal,

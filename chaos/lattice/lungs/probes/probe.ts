@@ -1,5 +1,6 @@
 /** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
 import { jsonOrText } from '../../../plugin.ts';
+import { fetchFromNode } from '../../cluster/probe-fetch.ts';
 import type { Probe } from '../../observations.ts';
 import type { Member } from '../../member.ts';
 import { OBSERVED } from '../../observations.ts';
@@ -40,7 +41,7 @@ export async function ask(
   const token = cluster.apiToken === null ? {} : { authorization: `Bearer ${cluster.apiToken}` };
   const headers = { 'content-type': 'application/json', ...token };
   try {
-    const response = await fetch(node.url + path, {
+    const response = await fetchFromNode(node.url + path, {
       headers,
       signal: AbortSignal.timeout(ANSWER_LIMIT_MS),
       ...init,
