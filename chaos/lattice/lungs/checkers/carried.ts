@@ -4,6 +4,7 @@
  * be relayed, or while the cluster recovers. One that is under way when they are disconnected counts for nothing.
  *
  * A node that has lost its state must first fetch a store of any size. Until the recovery, only `limits` bounds that.
+ * A node that was down when the writer was admitted refuses the writer until it gets that admission from a member.
  */
 import { Calls, FAULT, judged, LAB, sometimes } from '../../../plugin.ts';
 import type { Checker, Checking, Finding, Op, Violation } from '../../../plugin.ts';
@@ -13,7 +14,7 @@ import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
 import { writesOf } from '../../store/writes.ts';
-import { isFetching } from '../../windows.ts';
+import { isFetching, mayBeStrangers } from '../../windows.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const carried: Checker = {
@@ -68,7 +69,7 @@ class Carried implements Checking {
     for (const { key, node, invokedAt, endedAt } of this.#facts) {
       const later = periods.filter(({ to }) => to > invokedAt);
       for (const reader of later[0]?.readersOf(node) ?? []) {
-        if (isFetching(windows, reader, endedAt)) continue;
+        if (isFetching(windows, reader, endedAt) || mayBeStrangers(windows, node, reader, endedAt)) continue;
         const seenAt = this.#seen.get(key)?.get(reader) ?? Infinity;
         const parted = later.find((one) => one.from >= seenAt || !one.readersOf(node).includes(reader));
         const until = Math.min(seenAt, parted?.from ?? this.#watchedUntil);

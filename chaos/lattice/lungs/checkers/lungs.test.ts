@@ -158,6 +158,18 @@ describe('carried', () => {
     expect(judge(carried, story.inOrder()).verdict).toBe(verdict);
   });
 
+  it.each([
+    { restartedAt: 3_000, verdict: 'pass' },
+    { restartedAt: 1_500, verdict: 'fail' },
+  ])('waits for the recovery only at a node that has missed the admission of the writer: %j', (given) => {
+    const story = new Story();
+    story.lines.push(header('containers'), ...fact(4_000, { b: 4_100, c: 12_000 }));
+    story.fault({ kind: 'kill', nodes: ['c'] }, 500, given.restartedAt, ['c']);
+    story.fault({ kind: 'wipe', nodes: ['a'] }, 1_000, 2_000, ['a']);
+    story.mark('recovered', 12_000);
+    expect(judge(carried, story.inOrder()).verdict).toBe(given.verdict);
+  });
+
   it('takes a write that arrives only after the heal for no evidence', () => {
     expect(judge(carried, run(P2P_CUT, fact(20_000, { b: 21_100, c: 21_100 }))).verdict).toBe('unknown');
   });
