@@ -121,6 +121,28 @@ describe('a clock that was ahead', () => {
   });
 });
 
+describe('a clock that is an hour behind', () => {
+  it('makes its node rewrite nothing, although only one member contradicts it', () => {
+    const { world, hosts } = steady(3);
+    writeConflict(world, hosts, 'k');
+    const root = at(hosts, 0).core.state.root();
+
+    const behind = at(hosts, 2);
+    behind.kill();
+    world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+    behind.clockOffsetMs = -HOUR_MS;
+    behind.start();
+    world.runTo(world.now + 20_000);
+    expect(toldOfStamps(behind)).toBe(1);
+
+    behind.clockOffsetMs = 0;
+    world.rule = () => 'pass';
+    world.runTo(world.now + 60_000);
+    expect(hosts.map((host) => getAllValues(host, 'k'))).toEqual(Array(3).fill(['0', '1', '2']));
+    expect(hosts.map((host) => host.core.state.root())).toEqual([root, root, root]);
+  });
+});
+
 describe.each([
   ['five minutes', 300_000],
   ['a day', 24 * HOUR_MS],
@@ -156,6 +178,17 @@ describe.each([
     for (const host of hosts) expect(toldOfStamps(host)).toBeLessThanOrEqual(1);
     expect(hosts.map(toldOfStamps)).toContain(1);
     expect(haveEqualRoots(hosts)).toBe(true);
+  });
+
+  it('lose no value of a conflict when only one of its authors rewrites its record', () => {
+    const { world, hosts } = steady(3);
+    for (const host of hosts) host.clockOffsetMs = leadMs;
+    writeConflict(world, hosts, 'k', [0, 2]);
+    at(hosts, 2).kill();
+
+    for (const host of hosts) host.clockOffsetMs = 0;
+    world.runTo(world.now + 60_000);
+    expect([0, 1].map((number) => getAllValues(at(hosts, number), 'k'))).toEqual(Array(2).fill(['0', '2']));
   });
 
   it('keep a node that starts alone from writing for less than a minute', () => {
@@ -265,7 +298,20 @@ function write(hosts: readonly Host[], number: number, key: string, value: strin
   return (): WriteOutcome | null => outcome;
 }
 
-/** how often its operator was */
+/** The writers write their own numbers at the same moment, so that none knows another's value. */
+function writeConflict(world: World, hosts: readonly Host[], key: string, writers = [...hosts.keys()]): void {
+  for (const number of writers) write(hosts, number, key, String(number));
+  settle(world, hosts);
+}
+
+/** The winner and its siblings, sorted. */
+function getAllValues(host: Host, key: string): readonly string[] {
+  const view = host.core.state.get(key);
+  const records = view === null ? [] : [view.winner, ...view.siblings];
+  return records.map(({ value }) => String(value)).sort();
+}
+
+/** How often the host has reported that stamps are ahead of its clock. */
 function toldOfStamps({ events }: Host): number {
   return events.filter(({ event }) => event.type === 'stamps').length;
 }

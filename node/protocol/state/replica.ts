@@ -337,8 +337,9 @@ export class Replica {
     const written: SignedRecord[] = [];
     for (const { record, stamp } of toRestamp(this.#live.records, this.#self, isAhead, { wallMs, max })) {
       const { key, value, expiresAt } = record;
-      // What the record replaced stays replaced, also for a peer that never accepted it.
-      const context = isExpiry(record) ? record.context : this.#author.contextOf([...this.live(key), record]);
+      // What the record replaced stays replaced, also for a peer that never accepted it. Its siblings must stay,
+      // because no client has decided the conflict.
+      const context = isExpiry(record) ? record.context : contextOf([record]);
       const again = this.#author.write({ key, value, expiresAt, stamp }, context, this.#sequence.last + 1);
       sometimes(true, 'a record with a stamp from the future is rewritten');
       this.#sequence.set(again.dot.sequence);

@@ -4,8 +4,8 @@
  *
  * Stamps are ahead if clocks once ran ahead and were then corrected. The node does not refuse writes until the clock
  * catches up: new stamps follow the clock again. It rewrites its own records with such stamps, so that newcomers accept
- * them. It does so only after peers have confirmed the clock, and after a delay in which sessions can bring records
- * that replace them.
+ * them. It does so only while more than half of the known clocks agree with its own, and after a delay in which sessions
+ * can bring records that replace them.
  *
  * A jump of the wall clock may be a mistake, a correction or the end of a sleep, and the node cannot tell which. So
  * reports from before a jump may confirm the clock, but never condemn it.
@@ -28,6 +28,12 @@ export interface OwnClockModules {
   /** this node takes no more writes */
   readonly isRetired: () => boolean;
 }
+
+/**
+ * How far the peers confirm our clock. In a tie, the clocks that are behind count as right (`judgeClock`), so that the
+ * node goes on taking writes. Our clock may still be the wrong one, and then no stamp is really ahead.
+ */
+type Confirmation = 'none' | 'tie' | 'majority';
 
 /** Compares this node's clock with those of its peers, and repairs stamps from the future. */
 export class OwnClock {
@@ -101,10 +107,14 @@ export class OwnClock {
     const isConfirmed = judgeClock(offsets, this.#aheadMaxMs).isSane;
     const votes = isConfirmed ? offsets : current;
     // While no peer reports its clock, the last verdict stands.
-    if (votes.length === 0 && hasMembers()) return this.#follow(false);
+    if (votes.length === 0 && hasMembers()) return this.#follow('none');
     this.#setVerdict(judgeClock(votes, this.#aheadMaxMs));
     this.#agreedLeadMs = step.wallMs - this.#verdict.offsetMs - step.now;
-    return this.#follow(isConfirmed);
+    if (!isConfirmed) return this.#follow('none');
+
+    const agreeingPeers = offsets.filter((offsetMs) => Math.abs(offsetMs) <= this.#aheadMaxMs).length;
+    const hasMajority = 2 * (agreeingPeers + 1) > offsets.length + 1;
+    return this.#follow(hasMajority ? 'majority' : 'tie');
   }
 
   /**
@@ -139,20 +149,20 @@ export class OwnClock {
     this.#verdict = verdict;
   }
 
-  /** Brings stamps back in line with the clock, see above. @param isProven peers confirm the clock */
-  #follow(isProven: boolean): readonly SignedRecord[] {
+  /** Brings stamps back in line with the clock, see above. */
+  #follow(confirmation: Confirmation): readonly SignedRecord[] {
     const { step, replica, isRetired } = this.#modules;
     const { unprovenMs, restampAfterMs, restampMax } = this.#options;
     if (!this.#verdict.isSane || isRetired()) return [];
     const leadMs = this.#stampLeadMs();
     if (leadMs <= this.#aheadMaxMs) this.#leadSince = null;
-    else if (isProven || step.now - (this.#leadSince ??= step.now) >= unprovenMs) {
+    else if (confirmation !== 'none' || step.now - (this.#leadSince ??= step.now) >= unprovenMs) {
       const own = replica.resetClock(step.wallMs);
       step.emit({ type: 'stamps', leadMs, own });
       this.#leadSince = null;
       if (own > 0) this.#restampAt = step.now + restampAfterMs;
     }
-    if (this.#restampAt === null || !isProven || step.now < this.#restampAt) return [];
+    if (this.#restampAt === null || confirmation !== 'majority' || step.now < this.#restampAt) return [];
     const anew = replica.restamp(step.wallMs, restampMax);
     if (anew.length === 0) this.#restampAt = null;
     return anew;
