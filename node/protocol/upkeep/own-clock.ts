@@ -4,8 +4,8 @@
  *
  * Stamps are ahead if clocks once ran ahead and were then corrected. The node does not refuse writes until the clock
  * catches up: new stamps follow the clock again. It rewrites its own records with such stamps, so that newcomers accept
- * them. It does so only while more than half of the known clocks agree with its own, and after a delay in which sessions
- * can bring records that replace them.
+ * them. It does so only while more than half of the known clocks agree with its own, and after a delay in which
+ * sessions can bring records that replace them.
  *
  * A jump of the wall clock may be a mistake, a correction or the end of a sleep, and the node cannot tell which. So
  * reports from before a jump may confirm the clock, but never condemn it.
