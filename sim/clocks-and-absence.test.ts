@@ -121,25 +121,59 @@ describe('a clock that was ahead', () => {
   });
 });
 
-describe('a clock that is an hour behind', () => {
-  it('makes its node rewrite nothing, although only one member contradicts it', () => {
+describe('a clock that is an hour behind, and that only one member contradicts', () => {
+  it('makes its node rewrite nothing', () => {
     const { world, hosts } = steady(3);
     writeConflict(world, hosts, 'k');
     const root = at(hosts, 0).core.state.root();
 
-    const behind = at(hosts, 2);
-    behind.kill();
-    world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
-    behind.clockOffsetMs = -HOUR_MS;
-    behind.start();
-    world.runTo(world.now + 20_000);
-    expect(toldOfStamps(behind)).toBe(1);
-
+    const behind = restartBehindWithOnePeer(world, hosts);
     behind.clockOffsetMs = 0;
     world.rule = () => 'pass';
     world.runTo(world.now + 60_000);
     expect(hosts.map((host) => getAllValues(host, 'k'))).toEqual(Array(3).fill(['0', '1', '2']));
     expect(hosts.map((host) => host.core.state.root())).toEqual([root, root, root]);
+  });
+
+  it('stamps no write that would lose against the value that it replaces', () => {
+    const { world, hosts } = steady(3);
+    write(hosts, 0, 'k', '"old"');
+    settle(world, hosts);
+
+    const behind = restartBehindWithOnePeer(world, hosts);
+    const early = write(hosts, 2, 'k', '"early"');
+    world.runTo(world.now + 1_000);
+    expect(early()).toMatchObject({ ok: false, reason: 'clock' });
+
+    behind.clockOffsetMs = 0;
+    write(hosts, 2, 'k', '"new"');
+    world.runTo(world.now + 5_000);
+    expect(valuesOf(hosts, 'k')).toEqual(['"old"', '"new"', '"new"']);
+  });
+
+  it('dates no time-to-live, even if no stamp shows that the clock is behind', () => {
+    const { world, hosts } = steady(3);
+    const behind = restartBehindWithOnePeer(world, hosts);
+    const outcomes: WriteOutcome[] = [];
+    const writeWithTtl = (): void => {
+      behind.write([{ key: 'k', value: '1', ttlMs: 600_000 }], (outcome) => outcomes.push(outcome));
+      world.runTo(world.now + 1_000);
+    };
+
+    writeWithTtl();
+    const plain = write(hosts, 2, 'plain', '1');
+    world.runTo(world.now + 1_000);
+    behind.clockOffsetMs = 0;
+    writeWithTtl();
+    expect([plain(), ...outcomes]).toMatchObject([
+      { ok: true },
+      { ok: false, reason: 'clock' },
+      { ok: true },
+    ]);
+
+    world.rule = () => 'pass';
+    world.runTo(world.now + 60_000);
+    expect(valuesOf(hosts, 'k')).toEqual(['1', '1', '1']);
   });
 });
 
@@ -159,6 +193,8 @@ describe.each([
     settle(world, hosts);
     for (const number of restarted) at(hosts, number).kill();
     for (const host of hosts) host.clockOffsetMs = 0;
+    // Until its peer reports again, a node cannot tell the correction from a clock that has jumped back by mistake.
+    world.runTo(world.now + 1_000);
     for (const number of restarted) {
       at(hosts, number).start();
       world.runTo(world.now + 1_000);
@@ -302,6 +338,17 @@ function write(hosts: readonly Host[], number: number, key: string, value: strin
 function writeConflict(world: World, hosts: readonly Host[], key: string, writers = [...hosts.keys()]): void {
   for (const number of writers) write(hosts, number, key, String(number));
   settle(world, hosts);
+}
+
+/** Restarts the third host with a clock that is an hour behind, while the first host is cut off. */
+function restartBehindWithOnePeer(world: World, hosts: readonly Host[]): Host {
+  const behind = at(hosts, 2);
+  behind.kill();
+  world.rule = (from, to) => (from === 0 || to === 0 ? 'drop' : 'pass');
+  behind.clockOffsetMs = -HOUR_MS;
+  behind.start();
+  world.runTo(world.now + 60_000);
+  return behind;
 }
 
 /** The winner and its siblings, sorted. */

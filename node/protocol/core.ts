@@ -40,7 +40,7 @@ import { VersionVector } from './state/version-vector.ts';
 import type { Session } from './sync/session.ts';
 import { isPush, recordsOf, type Offered } from './sync/messages.ts';
 import { needsQuorumMember } from './sync/recovery.ts';
-import { describeClock } from './upkeep/own-clock.ts';
+import { describeClock, TIED_CLOCKS } from './upkeep/own-clock.ts';
 
 type Refusal = Extract<WriteOutcome, { readonly ok: false }>;
 
@@ -337,6 +337,8 @@ export class Core implements ReadView {
     sometimes(!clock.isSane, 'a node with a wrong clock refuses a write');
     // mutation point: refuse-with-bad-clock
     if (!clock.isSane) return { ok: false, reason: 'clock', detail: describeClock(clock) };
+    if (this.#clock.isTied && write.entries.some(({ ttlMs }) => ttlMs !== undefined))
+      return { ok: false, reason: 'clock', detail: TIED_CLOCKS };
     if (zones > 0) return this.#roster.refusalOfZones(zones) ?? this.#roster.refusal(need);
     // mutation point: accept-alone
     if (need <= 1) return null;

@@ -125,7 +125,7 @@ export interface ClockReport {
   readonly isSane: boolean;
   /** our clock minus what it is compared with, ms */
   readonly offsetMs: number;
-  /** `stamps`: compared with the stamps of the live records, as long as no peer has reported its clock */
+  /** `stamps`: compared with the stamps of the live records, as long as the peers have not confirmed our clock */
   readonly against: 'peers' | 'stamps';
 }
 

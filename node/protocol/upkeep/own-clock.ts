@@ -4,8 +4,11 @@
  *
  * Stamps are ahead if clocks once ran ahead and were then corrected. The node does not refuse writes until the clock
  * catches up: new stamps follow the clock again. It rewrites its own records with such stamps, so that newcomers accept
- * them. It does so only while more than half of the known clocks agree with its own, and after a delay in which
- * sessions can bring records that replace them.
+ * them. It does so only after peers have confirmed the clock, and after a delay in which sessions can bring records
+ * that replace them.
+ *
+ * In a tie, half of the known clocks are far ahead of ours. `judgeClock` then lets this node write, but our clock may
+ * be the wrong one. So a tie confirms nothing: stamps that are ahead count as right, and no time-to-live is dated.
  *
  * A jump of the wall clock may be a mistake, a correction or the end of a sleep, and the node cannot tell which. So
  * reports from before a jump may confirm the clock, but never condemn it.
@@ -29,12 +32,6 @@ export interface OwnClockModules {
   readonly isRetired: () => boolean;
 }
 
-/**
- * How far the peers confirm our clock. In a tie, the clocks that are behind count as right (`judgeClock`), so that the
- * node goes on taking writes. Our clock may still be the wrong one, and then no stamp is really ahead.
- */
-type Confirmation = 'none' | 'tie' | 'majority';
-
 /** Compares this node's clock with those of its peers, and repairs stamps from the future. */
 export class OwnClock {
   readonly #modules: OwnClockModules;
@@ -53,6 +50,7 @@ export class OwnClock {
   #leadSince: number | null = null;
   /** when own records with stamps from the future are rewritten, ms monotonic; null: there are none */
   #restampAt: number | null = null;
+  #isTied = false;
 
   /** @param aheadMaxMs a stamp further ahead of a clock is refused */
   constructor(modules: OwnClockModules, options: UpkeepOptions, aheadMaxMs: number) {
@@ -106,15 +104,19 @@ export class OwnClock {
     }
     const isConfirmed = judgeClock(offsets, this.#aheadMaxMs).isSane;
     const votes = isConfirmed ? offsets : current;
+    const clocksAhead = votes.filter((offsetMs) => offsetMs > this.#aheadMaxMs).length;
+    this.#isTied = 2 * clocksAhead === votes.length + 1;
+
     // While no peer reports its clock, the last verdict stands.
-    if (votes.length === 0 && hasMembers()) return this.#follow('none');
+    if (votes.length === 0 && hasMembers()) return this.#follow(false);
     this.#setVerdict(judgeClock(votes, this.#aheadMaxMs));
     this.#agreedLeadMs = step.wallMs - this.#verdict.offsetMs - step.now;
-    if (!isConfirmed) return this.#follow('none');
+    return this.#follow(isConfirmed);
+  }
 
-    const agreeingPeers = offsets.filter((offsetMs) => Math.abs(offsetMs) <= this.#aheadMaxMs).length;
-    const hasMajority = 2 * (agreeingPeers + 1) > offsets.length + 1;
-    return this.#follow(hasMajority ? 'majority' : 'tie');
+  /** Whether exactly half of the known clocks, ours included, are far ahead of ours. */
+  get isTied(): boolean {
+    return this.#isTied;
   }
 
   /**
@@ -127,9 +129,9 @@ export class OwnClock {
     return this.#agreedLeadMs === null ? null : this.#agreedLeadMs + this.#modules.step.now;
   }
 
-  /** Judges again if our clock was set since the last tick, so that stamps are ahead of it. */
+  /** Judges again before a write if our clock may have been set since the last tick. */
   judgeIfSet(): readonly SignedRecord[] {
-    return this.#stampLeadMs() > this.#aheadMaxMs ? this.judge() : [];
+    return this.#isTied || this.#stampLeadMs() > this.#aheadMaxMs ? this.judge() : [];
   }
 
   /** A long pause counts as a jump too: the monotonic clock goes on while a process is frozen. */
@@ -149,20 +151,20 @@ export class OwnClock {
     this.#verdict = verdict;
   }
 
-  /** Brings stamps back in line with the clock, see above. */
-  #follow(confirmation: Confirmation): readonly SignedRecord[] {
+  /** Brings stamps back in line with the clock, see above. @param isProven peers confirm the clock */
+  #follow(isProven: boolean): readonly SignedRecord[] {
     const { step, replica, isRetired } = this.#modules;
     const { unprovenMs, restampAfterMs, restampMax } = this.#options;
-    if (!this.#verdict.isSane || isRetired()) return [];
+    if (!this.#verdict.isSane || this.#isTied || isRetired()) return [];
     const leadMs = this.#stampLeadMs();
     if (leadMs <= this.#aheadMaxMs) this.#leadSince = null;
-    else if (confirmation !== 'none' || step.now - (this.#leadSince ??= step.now) >= unprovenMs) {
+    else if (isProven || step.now - (this.#leadSince ??= step.now) >= unprovenMs) {
       const own = replica.resetClock(step.wallMs);
       step.emit({ type: 'stamps', leadMs, own });
       this.#leadSince = null;
       if (own > 0) this.#restampAt = step.now + restampAfterMs;
     }
-    if (this.#restampAt === null || confirmation !== 'majority' || step.now < this.#restampAt) return [];
+    if (this.#restampAt === null || !isProven || step.now < this.#restampAt) return [];
     const anew = replica.restamp(step.wallMs, restampMax);
     if (anew.length === 0) this.#restampAt = null;
     return anew;
@@ -174,13 +176,17 @@ export class OwnClock {
   }
 }
 
+/** For a client: why a node refuses a time-to-live in a tie. */
+export const TIED_CLOCKS =
+  "half of the members' clocks are ahead of this node's, so a time-to-live could end too early";
+
 /** For an operator: what is wrong with the clock. */
 export function describeClock({ offsetMs, against }: ClockReport): string {
   const seconds = Math.round(Math.abs(offsetMs) / 1_000);
   const direction = offsetMs < 0 ? 'behind' : 'ahead of';
   return against === 'peers'
     ? `this node's clock is ${seconds} s ${direction} its peers'`
-    : `this node's clock is ${seconds} s behind the stamps of its records, and no member has told the time yet`;
+    : `this node's clock is ${seconds} s behind the stamps of its records, and the members have not confirmed it`;
 }
 
 /**
