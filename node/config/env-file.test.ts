@@ -138,6 +138,8 @@ describe('quotes', () => {
     expect(read(json)).toMatchObject({ variables: { [DIR]: 'a' }, problems: [], warnings: [] });
     const file = read('PEM="\nAETHEL_API_TOKEN=a\nX="\nAETHEL_STATE_DIR=b');
     expect(file.problems.map(({ line }) => line)).toEqual([2]);
+    const setTwice = read('PEM="\nAETHEL_API_TOKEN=a"\nPEM=');
+    expect(setTwice.problems.map(({ line }) => line)).toEqual([2]);
     expect(read('PEM="x\nAETHEL_STATE_DIR=a\n')).toMatchObject({
       variables: { [DIR]: 'a' },
       problems: [],

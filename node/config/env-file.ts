@@ -54,9 +54,8 @@ export function readEnvFile(bytes: Uint8Array, { known, isSecret }: EnvFileRules
 
   const isOurs = (name: string): boolean => known.has(name) || name.startsWith(PREFIX);
   const file = new TextDecoder().decode(bytes);
-  const foreignValues = Object.entries(dotenv.parse(file)).flatMap(([name, value]) =>
-    isOurs(name) ? [] : value,
-  );
+  const wholeFile = dotenv.parse(file);
+  const foreignValues = Object.entries(wholeFile).flatMap(([name, value]) => (isOurs(name) ? [] : value));
 
   for (const [index, row] of file.split(/\r\n|\n|\r/).entries()) {
     if (/^\s*(#|$)/.test(row)) continue;
@@ -72,7 +71,9 @@ export function readEnvFile(bytes: Uint8Array, { known, isSecret }: EnvFileRules
         warnings.push({ line, name: null, text: 'is not a setting (NAME=value), and is ignored' });
       continue;
     }
-    const problem = isInForeignValue ? 'is inside quotes that an earlier line opens' : problemOfValue(rest);
+    // If a later line sets the foreign variable again, only the absence of our setting shows that it was quoted.
+    const isQuoted = isInForeignValue || (problems.length === 0 && !Object.hasOwn(wholeFile, name));
+    const problem = isQuoted ? 'is inside quotes that an earlier line opens' : problemOfValue(rest);
     if (problem !== null) problems.push({ line, name, text: problem });
     else if (!PORTABLE.test(rest)) {
       const text =
