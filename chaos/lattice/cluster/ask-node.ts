@@ -2,12 +2,19 @@
 import http from 'node:http';
 import { ANSWER_LIMIT_MS } from '../../plugin.ts';
 import type { Answer } from '../../plugin.ts';
-import { HEALING, LatticeClient } from './client.ts';
+import { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
 const TIMEOUT_MS = 3_000;
 /** Enough keys that large values under them exceed the free space of any store. */
 const KEYS = 200;
+/** The problems with which a node refuses a write before the write reaches its disk. */
+const REFUSALS_BEFORE_DISK: readonly string[] = [
+  'urn:aethel:problem:healing',
+  'urn:aethel:problem:not-admitted',
+  'urn:aethel:problem:bad-clock',
+  'urn:aethel:problem:identity-in-use',
+];
 let count = 0;
 
 interface Asked {
@@ -45,7 +52,7 @@ export async function timeOf(node: Asked): Promise<number | null> {
 
 /**
  * @param characters how large the value is
- * @returns null if the node is healing, because it then refuses every write whatever the state of its disk is
+ * @returns null if the node refuses the write for a reason that says nothing about the state of its disk
  */
 export async function tryWriteTo(
   node: Asked,
@@ -54,7 +61,7 @@ export async function tryWriteTo(
   count += 1;
   const key = `${TRIAL_KEYS}${count % KEYS}`;
   const result = await asking(node, (client) => client.put(key, 'x'.repeat(characters)));
-  if (result.problemType === HEALING) return null;
+  if (REFUSALS_BEFORE_DISK.includes(result.problemType ?? '')) return null;
   return result.outcome === 'ok'
     ? { isAccepted: true, answer: 'taken' }
     : { isAccepted: false, answer: `${result.outcome}: ${result.reason}` };

@@ -31,6 +31,9 @@ function clientOf(server: http.Server, timeoutMs = 10_000): LatticeClient {
 it.each([
   ['storage', { isAccepted: false, answer: 'info: 503 not so' }],
   ['healing', null],
+  ['not-admitted', null],
+  ['bad-clock', null],
+  ['identity-in-use', null],
 ])(
   'takes the problem "%s" as evidence of a full disk only if the disk can cause it',
   async (code, expected) => {

@@ -114,7 +114,6 @@ export class NodeUnreachableError extends Error {
 
 const STATE = '/api/lattice/state';
 const STARTING = 'urn:aethel:problem:starting';
-export const HEALING = 'urn:aethel:problem:healing';
 /** The public client has a fixed endpoint, but a restart may change the node's address. */
 const ENDPOINT = 'http://node';
 const POOL = { keepAlive: true, maxSockets: 64 };
