@@ -1,7 +1,7 @@
 /** The arrows of docs/explanation/architecture.md: who may import whom. Run by `npm run check -- arrows`. */
 const TESTS = '\\.test\\.ts$';
 const folder = (name) => `^node/${name}/`;
-/** The lab's levels, from the lowest up. Level 6 is chaos/lattice, and level 7 dashboard/server and test/lab. */
+/** The lab's levels, from the lowest up. The gate, the demo and the examples use the lab from outside. */
 const LAB_LEVELS = [
   'core/',
   'backends/|faults/|workloads/|report/',
@@ -77,7 +77,7 @@ module.exports = {
       severity: 'error',
       from: { path: '^sim/' },
       to: {
-        path: '^(node|chaos|dashboard|bench|scripts)/',
+        path: '^(node|chaos|gate|demo|bench|scripts)/',
         pathNot: [folder('protocol'), '^chaos/core/util/(ddmin|whole-number)\\.ts$'],
       },
     },
@@ -86,7 +86,7 @@ module.exports = {
       comment:
         'its tests may use test/support; that its other code does not, nothing-imports-bench-or-test says',
       severity: 'error',
-      from: { path: '^chaos/' },
+      from: { path: '^(chaos|gate)/' },
       to: {
         path: '^(node|bench|test)/',
         pathNot: ['^node/http/(schemas|openapi/document)', folder('protocol'), '^test/support/'],
@@ -126,40 +126,40 @@ module.exports = {
       name: 'the-lab-knows-no-lattice',
       comment: 'chaos/plugin.test.ts looks for its words',
       severity: 'error',
-      from: { path: '^chaos/', pathNot: [TESTS, '^chaos/lattice/'] },
-      to: { path: '^(chaos/lattice|node|sim|client|ledger|dashboard)/' },
+      from: { path: '^chaos/', pathNot: TESTS },
+      to: { path: '^(gate|node|sim|client|ledger|demo)/' },
     },
     {
       name: 'plug-ins-use-the-public-api',
       severity: 'error',
-      from: { path: '^(chaos/lattice|dashboard|test/lab|targets)/', pathNot: TESTS },
-      to: { path: '^chaos/', pathNot: '^chaos/(lattice/|plugin\\.ts$|api/index\\.ts$)' },
+      from: { path: '^(gate|demo|test/lab|chaos/examples)/', pathNot: TESTS },
+      to: { path: '^chaos/', pathNot: '^chaos/(examples/|plugin\\.ts$|api/index\\.ts$)' },
     },
     {
       name: 'the-plug-in-knows-no-demo',
       severity: 'error',
-      from: { path: '^chaos/lattice/', pathNot: TESTS },
-      to: { path: '^dashboard/' },
+      from: { path: '^gate/', pathNot: TESTS },
+      to: { path: '^demo/' },
     },
     {
       name: 'targets-know-no-lattice',
       comment: 'for them, our node is one compose project among others',
       severity: 'error',
-      from: { path: '^targets/' },
-      to: { path: '^(node|dashboard|chaos/lattice)/' },
+      from: { path: '^chaos/examples/' },
+      to: { path: '^(node|demo|gate)/' },
     },
     {
-      name: 'dashboard-imports-types-and-schemas',
+      name: 'demo-imports-types-and-schemas',
       severity: 'error',
-      from: { path: '^dashboard/' },
+      from: { path: '^demo/' },
       to: { path: '^(node|sim|bench|scripts)/', pathNot: ['^node/http/schemas', folder('protocol')] },
     },
     {
       name: 'only-the-demo-server-uses-the-lab',
-      comment: 'the rest of dashboard/ also runs in a browser',
+      comment: 'the rest of demo/ also runs in a browser',
       severity: 'error',
-      from: { path: '^dashboard/', pathNot: '^dashboard/server/' },
-      to: { path: '^(chaos|dashboard/server)/' },
+      from: { path: '^demo/', pathNot: '^demo/server/' },
+      to: { path: '^(chaos|gate|demo/server)/' },
     },
     {
       name: 'the-client-stands-alone',
@@ -172,7 +172,7 @@ module.exports = {
       name: 'the-ledger-uses-the-public-client',
       severity: 'error',
       from: { path: '^ledger/', pathNot: TESTS },
-      to: { path: '^(node|client|sim|chaos|dashboard|scripts)/', pathNot: '^client/index\\.ts$' },
+      to: { path: '^(node|client|sim|chaos|gate|demo|scripts)/', pathNot: '^client/index\\.ts$' },
     },
     {
       name: 'ledger-core-is-pure',
@@ -184,13 +184,16 @@ module.exports = {
       name: 'nothing-imports-the-ledger',
       comment: 'its checker must not share its bugs',
       severity: 'error',
-      from: { path: '^(node|client|sim|chaos|dashboard|scripts)/' },
+      from: { path: '^(node|client|sim|chaos|gate|demo|scripts)/' },
       to: { path: '^ledger/' },
     },
     {
       name: 'nothing-imports-bench-or-test',
       severity: 'error',
-      from: { path: '^(node|client|ledger|sim|chaos|dashboard|scripts)/', pathNot: TESTS },
+      from: {
+        path: '^(node|client|ledger|sim|chaos|gate|demo|scripts)/',
+        pathNot: [TESTS, '^chaos/examples/exam/'],
+      },
       to: { path: '^(bench|test)/' },
     },
     {

@@ -58,7 +58,7 @@ step projects full docker 'the lab judges projects that it does not know' \
 step lab-defects full docker 'the lab notices defects between itself and a target' \
   'npm run test:system -- lab/defects'
 step target-etcd full docker 'the lab shows what is known of etcd, and that gate is one pack' \
-  'run_with_evidence target-etcd --target targets/etcd/target.yml'
+  'run_with_evidence target-etcd --target chaos/examples/etcd/target.yml'
 step package full docker "a release works, and so do the examples of the lab's package" \
   'require_micromamba; npm run test:system -- package'
 step second-day full docker 'upgrade, scaling and restart lose nothing' \
@@ -103,10 +103,12 @@ step faults nightly docker 'every fault takes effect and heals' \
   'npm run test:system -- faults'
 step sweep nightly docker 'a sweep finds the bugs of the shop' \
   'npm run test:system -- sweep'
-for target in galera lattice nats patroni postgres redis zookeeper; do
+for target in galera nats patroni postgres redis zookeeper; do
   step "target-$target" nightly docker "the lab shows what is known of $target" \
-    "npm run chaos -- --target targets/$target/target.yml"
+    "npm run chaos -- --target chaos/examples/$target/target.yml"
 done
+step target-lattice nightly docker 'the lab shows what is known of the lattice, as a plain compose project' \
+  'npm run chaos -- --target gate/targets/lattice/target.yml'
 step swarm nightly 'docker namespaces' 'an update of the stack on three engines loses nothing' \
   'build_old_image aethel/node:old; run_as_root env OLD_IMAGE=aethel/node:old npm run test:system -- swarm'
 step kubelet nightly 'docker namespaces' 'the Helm chart runs on a real kubelet' \

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../test/support/directory.ts';
 import { needs, POSIX_SHELL, SIGNALS } from '../test/support/requirements.ts';
 
-const MAIN = fileURLToPath(new URL('lattice/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../gate/main.ts', import.meta.url));
 const RUN = 'run p2p-cut --cluster simulated --nodes 3 --seed 1';
 const LIMIT_MS = 120_000;
 

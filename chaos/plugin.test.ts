@@ -1,11 +1,9 @@
 import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 
-it("the lab has none of the lattice's words outside its plug-in", () => {
+it("the lab has none of the lattice's words in its sources", () => {
   const cwd = import.meta.dirname;
-  const sources = globSync('**/*.{ts,pl,Dockerfile}', { cwd }).filter(
-    (file) => !file.endsWith('.test.ts') && !file.startsWith(`lattice${path.sep}`),
-  );
+  const sources = globSync('**/*.{ts,pl,Dockerfile}', { cwd }).filter((file) => !file.endsWith('.test.ts'));
   const mentions = sources.flatMap((file) =>
     readFileSync(path.join(cwd, file), 'utf8')
       .split('\n')

@@ -8,10 +8,11 @@ COPY tsconfig.json ./
 COPY client client
 COPY node node
 COPY sim sim
-COPY dashboard dashboard
+COPY demo demo
 COPY ledger ledger
 COPY chaos chaos
+COPY gate gate
 # The page is built with the image: the container's own files are read-only.
-RUN node --input-type=module -e "await (await import('/room/dashboard/build.ts')).buildPage()"
+RUN node --input-type=module -e "await (await import('/room/demo/build.ts')).buildPage()"
 EXPOSE 7000
-ENTRYPOINT ["node", "dashboard/server/main.ts", "--cluster", "compose", "--port", "7000"]
+ENTRYPOINT ["node", "demo/server/main.ts", "--cluster", "compose", "--port", "7000"]

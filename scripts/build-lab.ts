@@ -20,7 +20,7 @@ const FILES = {
   'tunnel-server.cjs': 'chaos/backends/proxy/tunnel-server.cjs',
   'doctor-project.yml': 'chaos/cli/doctor-project.yml',
   'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',
-  shipped: 'chaos/lattice/scenarios/shipped',
+  shipped: 'gate/scenarios/shipped',
 };
 
 const BUNDLE: BuildOptions = { absWorkingDir: ROOT, bundle: true, packages: 'external', platform: 'node' };
@@ -45,7 +45,7 @@ async function buildPrograms(outdir: string): Promise<readonly string[]> {
       // In the same build, so that a plug-in shares its classes with the command and the session.
       plugin: 'chaos/plugin.ts',
       session: 'chaos/session/main.ts',
-      'lattice-subject': 'chaos/lattice/subject.ts',
+      'lattice-subject': 'gate/subject.ts',
       'reaper-process': 'chaos/backends/reaper-process.ts',
     },
     outExtension: { '.js': '.mjs' },
@@ -66,7 +66,7 @@ async function buildApi(outdir: string): Promise<void> {
     outdir,
     entryPoints: {
       ...Object.fromEntries(['index', 'jest', 'lab-process'].map((name) => [name, `chaos/api/${name}.ts`])),
-      lattice: 'chaos/lattice/api.ts',
+      lattice: 'gate/api.ts',
     },
     format: 'cjs',
     target: 'node20',
@@ -93,19 +93,19 @@ function manifestOf(imported: readonly string[]): object {
     engines: { node: '>=24' },
     bin: { 'aethel-chaos': 'main.mjs' },
     exports: {
-      '.': { types: './types/api/index.d.ts', default: './index.js' },
-      './jest': { types: './types/api/jest.d.ts', default: './jest.js' },
-      './lattice': { types: './types/lattice/api.d.ts', default: './lattice.js' },
-      './plugin': { types: './types/plugin.d.ts', default: './plugin.mjs' },
+      '.': { types: './types/chaos/api/index.d.ts', default: './index.js' },
+      './jest': { types: './types/chaos/api/jest.d.ts', default: './jest.js' },
+      './lattice': { types: './types/gate/api.d.ts', default: './lattice.js' },
+      './plugin': { types: './types/chaos/plugin.d.ts', default: './plugin.mjs' },
       './package.json': './package.json',
     },
     // For `moduleResolution: node10`, which does not read `exports`.
-    types: 'types/api/index.d.ts',
+    types: 'types/chaos/api/index.d.ts',
     typesVersions: {
       '*': {
-        jest: ['types/api/jest.d.ts'],
-        lattice: ['types/lattice/api.d.ts'],
-        plugin: ['types/plugin.d.ts'],
+        jest: ['types/chaos/api/jest.d.ts'],
+        lattice: ['types/gate/api.d.ts'],
+        plugin: ['types/chaos/plugin.d.ts'],
       },
     },
     dependencies: Object.fromEntries(pinned.filter(([name]) => needed.includes(name))),

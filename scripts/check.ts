@@ -6,10 +6,8 @@ import { Argument, Command } from 'commander';
 const PARTS = {
   format: 'oxfmt --check .',
   lint: 'oxlint --type-aware --deny-warnings .',
-  types: ['.', 'dashboard/page', 'test/browser', 'client']
-    .map((each) => `tsc --noEmit -p ${each}`)
-    .join(' && '),
-  arrows: 'depcruise node client ledger sim chaos dashboard scripts test bench targets',
+  types: ['.', 'demo/page', 'test/browser', 'client'].map((each) => `tsc --noEmit -p ${each}`).join(' && '),
+  arrows: 'depcruise node client ledger sim chaos gate demo scripts test bench',
   unused: 'knip',
   docs: 'node scripts/docs/main.ts',
   traces: 'node sim/trace-hashes.ts',

@@ -4,7 +4,7 @@ import { addToJson, chooseOutput } from '../chaos/core/util/json-output.ts';
 import { whyNodeIsTooOld } from '../chaos/core/util/program.ts';
 
 const error = whyNodeIsTooOld();
-if (error === null) await import('../chaos/lattice/main.ts');
+if (error === null) await import('../gate/main.ts');
 else {
   chooseOutput(process.argv);
   addToJson({ error });

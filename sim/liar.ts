@@ -1,7 +1,7 @@
 /**
  * A member that lies. It holds a valid identity and takes part in everything, but its messages may be false. It cannot
  * sign in the name of others. The same liar runs on simulated nodes (host.ts) and on real ones
- * (chaos/lattice/byzantine).
+ * (gate/byzantine).
  */
 import type { Beacon, Effect, Input } from '../node/protocol/inputs-effects.ts';
 import type { BatchAcknowledgement } from '../node/protocol/gossip/batch.ts';

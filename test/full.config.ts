@@ -9,7 +9,7 @@ import config from '../jest.config.ts';
 import { PATIENT } from './patient.ts';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-const withVolume = globSync('{node,client,ledger,sim,chaos,test}/**/*.test.ts', { cwd: ROOT }).filter(
+const withVolume = globSync('{node,client,ledger,sim,chaos,gate,test}/**/*.test.ts', { cwd: ROOT }).filter(
   (file) => readFileSync(`${ROOT}/${file}`, 'utf8').includes("support/volume.ts'"),
 );
 const files = new Set([...PATIENT, ...withVolume]);

@@ -83,4 +83,4 @@ jobs:
       - *checkout
       - uses: ./
         with:
-          target: targets/etcd/target.yml
+          target: chaos/examples/etcd/target.yml

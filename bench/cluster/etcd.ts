@@ -4,7 +4,7 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import type { Sandbox } from '../sandbox.ts';
 import { memberOf, SERVERS, VALUE, type Contender } from './contender.ts';
 import { bodyOf, HttpPool } from './http-pool.ts';

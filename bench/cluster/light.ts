@@ -5,7 +5,7 @@
  * Linux shares the processor between sessions first. So each server and each busy loop has a session of its own, and
  * competes as a separate service would.
  */
-import { spawnBusy } from '../../chaos/lattice/cluster/processes/busy.ts';
+import { spawnBusy } from '../../gate/cluster/processes/busy.ts';
 import type { Build } from '../nodes.ts';
 import { withSandbox, type Sandbox } from '../sandbox.ts';
 import type { Context, Row } from '../suite.ts';

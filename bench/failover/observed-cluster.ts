@@ -1,6 +1,6 @@
 /** Five nodes of the lab, with a watch on each and a probe that writes to them. */
-import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
-import type { OpenOptions } from '../../chaos/lattice/cluster/open.ts';
+import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
+import type { OpenOptions } from '../../gate/cluster/open.ts';
 import type { Backend } from '../../chaos/core/cluster.ts';
 import { newRunId } from '../nodes.ts';
 import { isSteady, Watches } from './watch.ts';

@@ -1,10 +1,10 @@
 import http from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { RealCluster } from '../../chaos/lattice/cluster/open.ts';
+import type { RealCluster } from '../../gate/cluster/open.ts';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { evidenceOf } from '../../chaos/core/fault.ts';
 import type { Fault } from '../../chaos/core/fault.ts';
-import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
+import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import type { LatticeEvent, LinkState } from '../../node/protocol/events.ts';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { WriteProbe, unseenMs } from './write-probe.ts';

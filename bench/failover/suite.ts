@@ -5,12 +5,12 @@
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Option } from 'commander';
-import { spawnBusy } from '../../chaos/lattice/cluster/processes/busy.ts';
+import { spawnBusy } from '../../gate/cluster/processes/busy.ts';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import type { Backend } from '../../chaos/core/cluster.ts';
-import { BUDGETS_MS } from '../../chaos/lattice/budgets.ts';
+import { BUDGETS_MS } from '../../gate/budgets.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';
-import type { StartReport } from '../../chaos/lattice/cluster/cluster.ts';
+import type { StartReport } from '../../gate/cluster/cluster.ts';
 import { buildNode } from '../build.ts';
 import { labOptionsOf } from '../nodes.ts';
 import type { Context, Row, Suite } from '../suite.ts';

@@ -4,9 +4,9 @@
  */
 import http from 'node:http';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
-import { readSse } from '../../dashboard/sse.ts';
-import { parseDatedEvent } from '../../dashboard/wire.ts';
+import type { LatticeNode } from '../../gate/cluster/cluster.ts';
+import { readSse } from '../../demo/sse.ts';
+import { parseDatedEvent } from '../../demo/wire.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import type { DatedEvent, LinkState, SyncMode } from '../../node/protocol/events.ts';
 

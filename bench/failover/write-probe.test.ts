@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
+import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import { WriteProbe, unseenMs } from './write-probe.ts';
 import type { Watches } from './watch.ts';
 

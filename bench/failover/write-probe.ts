@@ -4,7 +4,7 @@
  * roots only every 100 ms; `readClosely` gives finer times.
  */
 import http from 'node:http';
-import type { LatticeNode } from '../../chaos/lattice/cluster/cluster.ts';
+import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import type { Watches } from './watch.ts';
 
 /** Times in ms since the epoch. */

@@ -2,8 +2,8 @@
  * Settled transfers of the ledger beside transfers as transactions on etcd, connected and in a partition, and the
  * restart of a ledger process. Each measure has fresh servers. README.md says how it measures.
  */
-import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
-import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
+import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { UsageError } from '../../chaos/core/util/usage-error.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { NODE_FLAGS, RemoteProxy } from '../../chaos/backends/proxy/remote-proxy.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { UsageError } from '../../chaos/core/util/usage-error.ts';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { median } from '../suite.ts';
 import type { Context, Row, Suite } from '../suite.ts';
 

@@ -1,11 +1,11 @@
 /** Nodes in the lab's containers, cut apart by the lab's partition. */
-import { withFaults } from '../../chaos/lattice/cluster/open.ts';
+import { withFaults } from '../../gate/cluster/open.ts';
 import { split } from '../../chaos/core/grudges.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
 import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
-import { startContainerCluster } from '../../chaos/lattice/cluster/containers/cluster.ts';
-import type { LatticeContainer } from '../../chaos/lattice/cluster/containers/node.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
+import { startContainerCluster } from '../../gate/cluster/containers/cluster.ts';
+import type { LatticeContainer } from '../../gate/cluster/containers/node.ts';
 import { newRunId } from '../nodes.ts';
 import { CLIENT_OPTIONS, type Fleet, type FleetNode, type FleetOptions } from './fleet.ts';
 

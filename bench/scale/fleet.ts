@@ -1,5 +1,5 @@
 /** Many real nodes on this machine, as the scale suite needs them: processes or containers. */
-import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import type { LatticeClient } from '../../gate/cluster/client.ts';
 import type { Sandbox } from '../sandbox.ts';
 
 export interface FleetNode {

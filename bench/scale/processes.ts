@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { BackendUnavailableError } from '../../chaos/core/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { buildNode } from '../build.ts';
 import { reservePorts, spawnNode, urlOf, type Ports } from '../nodes.ts';
 import { cpuMsOf } from '../proc.ts';

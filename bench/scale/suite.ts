@@ -6,7 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Option } from 'commander';
 import { quantile } from '../../chaos/core/util/quantile.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
+import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
 import { allOrFirstError } from '../../chaos/core/util/settle.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';

@@ -4,7 +4,7 @@
  * A start lasts from launching the process until the API answers with the right Merkle root. Memory is the anonymous
  * memory of the process at that moment. The store's mapped pages do not count, because the kernel can take them back.
  */
-import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import type { LatticeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';
 import { buildNode } from '../build.ts';

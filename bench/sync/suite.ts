@@ -4,12 +4,12 @@
  *
  * Time counts from the end of the partition, so it includes the time that the nodes need to reconnect.
  */
-import type { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
-import { startProcessCluster, type ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import type { Demand } from '../../chaos/lattice/cluster/processes/links.ts';
+import type { LatticeClient } from '../../gate/cluster/client.ts';
+import { startProcessCluster, type ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import type { Demand } from '../../gate/cluster/processes/links.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';
-import type { Lung } from '../../chaos/lattice/cluster/lungs.ts';
+import type { Lung } from '../../gate/cluster/lungs.ts';
 import { buildNode } from '../build.ts';
 import { clientOf, labOptionsOf, newRunId, writeRecords, type Build } from '../nodes.ts';
 import { median, type Context, type Row, type Suite } from '../suite.ts';

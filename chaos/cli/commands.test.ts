@@ -46,7 +46,7 @@ replace('../compose/open.ts', () => ({
   }),
 }));
 const { perform } = await import('./commands.ts');
-const { LATTICE } = await import('../lattice/target.ts');
+const { LATTICE } = await import('../../gate/target.ts');
 
 beforeEach(() => {
   verdict = 'pass';

@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../../test/support/directory.ts';
 import { scheduleOf } from '../../test/support/lab/small-schedule.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
-import { GATE } from '../lattice/scenarios/index.ts';
+import { GATE } from '../../gate/scenarios/index.ts';
 
-const MAIN = fileURLToPath(new URL('../lattice/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
 const LIMIT_MS = 120_000;
 
 let place = '';
@@ -227,7 +227,7 @@ describe('npm run chaos', () => {
 describe('a module as --target', () => {
   const moduleOf = (fields: string): string => {
     const file = path.join(newDirectory(), 'target.mjs');
-    const lattice = new URL('../lattice/target.ts', import.meta.url).href;
+    const lattice = new URL('../../gate/target.ts', import.meta.url).href;
     writeFileSync(file, `import { LATTICE } from '${lattice}';\nexport default { ...LATTICE, ${fields} };`);
     return file;
   };

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../../test/support/directory.ts';
 
-const MAIN = fileURLToPath(new URL('../lattice/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
 const LIMIT_MS = 120_000;
 
 it(

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../../test/support/directory.ts';
 import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
 
-const MAIN = fileURLToPath(new URL('../lattice/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
 const LIMIT_MS = 60_000;
 const SHOP = {
   name: 'shop',

@@ -72,11 +72,14 @@ describe('the file of a target', () => {
     );
   });
 
-  it.each(globSync('targets/*/target.yml', { cwd: ROOT }))('%s is valid, and has a gate', async (file) => {
-    // The shop has most of its experiments as jest tests.
-    const fewer = file.includes('shop') ? 0 : 2;
-    expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(fewer);
-  });
+  it.each(globSync('{chaos/examples,gate/targets}/*/target.yml', { cwd: ROOT }))(
+    '%s is valid, and has a gate',
+    async (file) => {
+      // The shop has most of its experiments as jest tests.
+      const fewer = file.includes('shop') ? 0 : 2;
+      expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(fewer);
+    },
+  );
 });
 
 describe('a network fault', () => {

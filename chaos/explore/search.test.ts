@@ -1,4 +1,4 @@
-import { LATTICE } from '../lattice/target.ts';
+import { LATTICE } from '../../gate/target.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import { seeded } from '../core/util/seeded.ts';
 import { choicesOf, drawRun, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.ts';

@@ -13,7 +13,7 @@ import { parseSpec } from '../core/fault-kind.ts';
 import type { Condition } from '../core/link.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { poll } from '../core/util/poll.ts';
-import { freePorts } from '../lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
 import { conditionsOf } from './link.ts';
 import { POSIX_TCP, needs } from '../../test/support/requirements.ts';

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { LATTICE } from '../lattice/target.ts';
+import { LATTICE } from '../../gate/target.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
 import { recoveryFrom } from '../core/history/measures.ts';

@@ -1,11 +1,11 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { LATTICE } from '../lattice/target.ts';
+import { LATTICE } from '../../gate/target.ts';
 import { Story, NODES } from '../../test/support/lab/story.ts';
 import type { GateResults, Results } from '../core/run/results.ts';
 import { readAbort } from '../core/run/abort.ts';
 import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
-import { SCENARIOS } from '../lattice/scenarios/index.ts';
+import { SCENARIOS } from '../../gate/scenarios/index.ts';
 import { judgeAgain } from './judge-again.ts';
 import { verdictOf } from '../core/run/verdict.ts';
 import { mapValues } from '../core/util/map-values.ts';
@@ -15,7 +15,7 @@ import { verifyPack, type Verified } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
 import { LAB } from '../core/history/events.ts';
-import { OBSERVED } from '../lattice/observations.ts';
+import { OBSERVED } from '../../gate/observations.ts';
 
 const [PROOF] = sampleProofs();
 const EVIDENCE = { ok: true, checks: [{ claim: 'it bit', holds: true }], dropped: 1, droppedBytes: 9 };

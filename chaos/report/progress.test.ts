@@ -6,7 +6,7 @@ import { newDirectory } from '../../test/support/directory.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { FAULT, LAB } from '../core/history/events.ts';
 import { runsOf } from '../core/run/gate.ts';
-import { LATTICE } from '../lattice/target.ts';
+import { LATTICE } from '../../gate/target.ts';
 import { Progress } from './progress.ts';
 import type { ProgressOptions } from './progress.ts';
 

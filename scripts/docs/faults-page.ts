@@ -1,13 +1,13 @@
 /** docs/reference/faults.md: the lab's faults, verbs, scenarios and checkers, from the tables that the lab runs on. */
 import { z } from 'zod';
 import type { FaultKind } from '../../chaos/core/fault-kind.ts';
-import { LATTICE_SCHEMA } from '../../chaos/lattice/schema.ts';
-import { GATE, SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
+import { LATTICE_SCHEMA } from '../../gate/schema.ts';
+import { GATE, SCENARIOS } from '../../gate/scenarios/index.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
 import { claimsOf } from '../../chaos/core/scenario/file.ts';
 import { verbsOf } from '../../chaos/core/scenario/verbs.ts';
 import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
-import { LATTICE_FAULTS } from '../../chaos/lattice/faults/index.ts';
+import { LATTICE_FAULTS } from '../../gate/faults/index.ts';
 import { code, page, table } from './markdown.ts';
 import { typeOf } from './schema-rows.ts';
 import type { Schema } from './schema-rows.ts';

@@ -1,5 +1,5 @@
 /** Checks that the two nodes have met: each hears the other over P2P, a write on A shows on B, and roots match. */
-import { LatticeClient, NodeUnreachableError } from '../../chaos/lattice/cluster/client.ts';
+import { LatticeClient, NodeUnreachableError } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { NodeEndedError } from './child.ts';
 import type { NodeChild } from './child.ts';

@@ -6,7 +6,7 @@ import { connectEngine } from '../../chaos/backends/docker/engine.ts';
 import { localBaseImage } from '../../chaos/backends/docker/image.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 
-const MAIN = fileURLToPath(new URL('../../dashboard/server/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../demo/server/main.ts', import.meta.url));
 /** Five nodes on a busy machine, and the page's first build. */
 const START_BUDGET_MS = 120_000;
 

@@ -19,7 +19,7 @@ import type { DemoProcess } from './demo-process.ts';
 
 /** Many times what is usual: the machine may be busy with something else. */
 const BUDGET = { timeout: 90_000 };
-const LAB = `${import.meta.dirname}/../../chaos/lattice/main.ts`;
+const LAB = `${import.meta.dirname}/../../gate/main.ts`;
 
 describe('the control room', { skip: NO_CHROMIUM, concurrency: false }, () => {
   let hasFailed = false;

@@ -7,12 +7,12 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, before, describe, it } from 'node:test';
-import { buildPage } from '../../dashboard/build.ts';
-import type { RoomEvent } from '../../dashboard/room/model.ts';
-import { emptyRoom, reduceRoom } from '../../dashboard/room/reduce.ts';
-import { Feed } from '../../dashboard/server/feed.ts';
-import { listenOn, roomApp } from '../../dashboard/server/server.ts';
-import type { RoomServer } from '../../dashboard/server/server.ts';
+import { buildPage } from '../../demo/build.ts';
+import type { RoomEvent } from '../../demo/room/model.ts';
+import { emptyRoom, reduceRoom } from '../../demo/room/reduce.ts';
+import { Feed } from '../../demo/server/feed.ts';
+import { listenOn, roomApp } from '../../demo/server/server.ts';
+import type { RoomServer } from '../../demo/server/server.ts';
 import type { Browser } from 'playwright-core';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { gapsBetweenFrames, tellFrames } from './frames.ts';

@@ -17,10 +17,10 @@ import type { GateEntry } from '../../chaos/core/target.ts';
 import { Secrets } from '../../chaos/core/util/secrets.ts';
 import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
 import type { Clients } from '../../chaos/core/workload.ts';
-import { Bank } from '../../chaos/lattice/cluster/bank.ts';
-import type { StartReport } from '../../chaos/lattice/cluster/cluster.ts';
-import { ProcessNode } from '../../chaos/lattice/cluster/processes/node.ts';
-import { LATTICE } from '../../chaos/lattice/target.ts';
+import { Bank } from '../../gate/cluster/bank.ts';
+import type { StartReport } from '../../gate/cluster/cluster.ts';
+import { ProcessNode } from '../../gate/cluster/processes/node.ts';
+import { LATTICE } from '../../gate/target.ts';
 import { LINUX, needs } from '../support/requirements.ts';
 import { readCiSteps, ROOT } from './definition.ts';
 

@@ -78,7 +78,9 @@ needs(POSIX_SHELL).describe('the steps', () => {
   it('run the gate of every shipped target that has known results', () => {
     const commands = readCiSteps().map(({ command }) => command);
     // The shop has planted bugs instead, which the system tests `package` and `sweep` find.
-    const targets = globSync('targets/*/target.yml', { cwd: ROOT }).filter((file) => !file.includes('shop'));
+    const targets = globSync('{chaos/examples,gate/targets}/*/target.yml', { cwd: ROOT }).filter(
+      (file) => !file.includes('shop'),
+    );
     expect(
       targets.filter((file) => !commands.some((command) => command.includes(file.replaceAll(path.sep, '/')))),
     ).toEqual([]);

@@ -22,6 +22,6 @@ it.each([
 });
 
 it("sweeps the shop's own target in the README, with nothing but the bug added", () => {
-  const readTarget = (name: string): object => parse(readFileSync(`targets/shop/${name}`, 'utf8'));
+  const readTarget = (name: string): object => parse(readFileSync(`chaos/examples/shop/${name}`, 'utf8'));
   expect(readTarget('target-double.yml')).toEqual({ ...readTarget('target.yml'), env: { BUG: 'double' } });
 });

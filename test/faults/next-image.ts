@@ -1,7 +1,7 @@
 /** Another version to upgrade to: the image under test with one more label. Call it in a `describe`. */
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
-import { ensureNodeImage, NODE_IMAGE } from '../../chaos/lattice/cluster/containers/image.ts';
-import { NEXT_IMAGE } from '../../chaos/lattice/faults/upgrade.ts';
+import { ensureNodeImage, NODE_IMAGE } from '../../gate/cluster/containers/image.ts';
+import { NEXT_IMAGE } from '../../gate/faults/upgrade.ts';
 import { docker } from '../secondday/docker.ts';
 
 export function useNextImage(): void {

@@ -11,7 +11,7 @@ import { detectEngineFeatures } from '../../chaos/backends/docker/engine-feature
 import { examplesOf } from '../../chaos/core/fault-kind.ts';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { LATTICE_FAULTS } from '../../chaos/lattice/faults/index.ts';
+import { LATTICE_FAULTS } from '../../gate/faults/index.ts';
 import { docker } from '../secondday/docker.ts';
 import { useNextImage } from './next-image.ts';
 

@@ -10,7 +10,7 @@ const OVERLAYS = globSync('compose/*.yml').filter((file) => !file.includes('stac
 const ALONE = OVERLAYS.filter((file) => !file.endsWith('-tls.yml'));
 const PROJECTS = [
   ...[[], ...ALONE.map((file) => [file]), OVERLAYS].map((some) => ['docker-compose.yml', ...some]),
-  ...globSync('{.,test}/targets/*/compose.yml').map((file) => [file]),
+  ...globSync('{chaos/examples,test/targets}/*/compose.yml').map((file) => [file]),
 ].map((files) => `-f ${files.join(' -f ')}`);
 
 interface Service {
@@ -44,7 +44,7 @@ describe.each(['current', 'oldest', 'installed'] as const)('the %s Compose', (ve
   });
 
   it('passes `chaos doctor` before any image of the lab is there', async () => {
-    const output = await terminal.run(`'${process.execPath}' '${ROOT}chaos/lattice/main.ts' doctor`);
+    const output = await terminal.run(`'${process.execPath}' '${ROOT}gate/main.ts' doctor`);
     expect(output).toMatch(/^ *yes +partition +supported$/m);
   });
 

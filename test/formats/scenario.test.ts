@@ -1,7 +1,7 @@
 /** The lab's files keep their meaning: the same defaults, and for one seed the same faults on the same nodes. */
 import path from 'node:path';
-import { LATTICE_SCHEMA } from '../../chaos/lattice/schema.ts';
-import { readOwnScenario } from '../../chaos/lattice/scenarios/index.ts';
+import { LATTICE_SCHEMA } from '../../gate/schema.ts';
+import { readOwnScenario } from '../../gate/scenarios/index.ts';
 import type { RunPlan } from '../../chaos/core/run/results.ts';
 import { readRunPlan } from '../../chaos/core/run/run-directory.ts';
 import { schemaOf } from '../../chaos/compose/schema.ts';

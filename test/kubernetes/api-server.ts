@@ -1,6 +1,6 @@
 /** A real kube-apiserver with its etcd, on loopback, and kubectl to talk to it. */
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { run } from '../secondday/docker.ts';
 import type { Daemons } from './daemons.ts';
 import { serverProgram, TOOLS, type Version } from './tools.ts';

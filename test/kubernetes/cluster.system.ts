@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
-import { ensureNodeImage, NODE_IMAGE } from '../../chaos/lattice/cluster/containers/image.ts';
+import { ensureNodeImage, NODE_IMAGE } from '../../gate/cluster/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { deferCleanUp } from '../support/clean-up.ts';
 import { useSandbox } from '../support/sandbox.ts';

@@ -8,16 +8,11 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { withoutAssertions } from '../mutants/bugs.ts';
 import { newDirectory } from '../support/directory.ts';
-import {
-  CHECKOUT,
-  guestImageOf,
-  INGREDIENTS,
-  nodeImageOf,
-} from '../../chaos/lattice/cluster/containers/image.ts';
+import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../../gate/cluster/containers/image.ts';
 import type { Backend } from '../../chaos/plugin.ts';
-import type { Build } from '../../chaos/lattice/target.ts';
-import { edited, pointsIn } from '../../chaos/lattice/byzantine/edits.ts';
-import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
+import type { Build } from '../../gate/target.ts';
+import { edited, pointsIn } from '../../gate/byzantine/edits.ts';
+import type { Edit } from '../../gate/byzantine/edits.ts';
 
 /** How the copy differs from this checkout. */
 export interface Changes {

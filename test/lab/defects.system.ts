@@ -11,7 +11,7 @@ const EVERY = 3;
 /** No target that we know listens on this port. */
 const UNUSED_PORT = 9;
 
-const etcd = await readDescription('targets/etcd/target.yml');
+const etcd = await readDescription('chaos/examples/etcd/target.yml');
 const freeze = { freeze: 'follower' };
 
 it('passes without a defect', async () => {

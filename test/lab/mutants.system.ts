@@ -9,8 +9,8 @@
 import { randomInt } from 'node:crypto';
 import { failedIn } from '../../chaos/plugin.ts';
 import type { Backend, Scenario } from '../../chaos/plugin.ts';
-import { SCENARIOS } from '../../chaos/lattice/scenarios/index.ts';
-import { lattice, type Build } from '../../chaos/lattice/target.ts';
+import { SCENARIOS } from '../../gate/scenarios/index.ts';
+import { lattice, type Build } from '../../gate/target.ts';
 import { withCheckout } from './checkout.ts';
 import { MUTANTS } from './mutants.ts';
 import { playOnce } from './play-once.ts';

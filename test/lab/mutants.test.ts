@@ -1,11 +1,11 @@
 import { newDirectory } from '../support/directory.ts';
-import { PROMISES } from '../../chaos/lattice/promises.ts';
-import { ALL_PAIRS } from '../../chaos/lattice/pairs/scenarios.ts';
-import { GATE } from '../../chaos/lattice/scenarios/index.ts';
-import { LATTICE } from '../../chaos/lattice/target.ts';
+import { PROMISES } from '../../gate/promises.ts';
+import { ALL_PAIRS } from '../../gate/pairs/scenarios.ts';
+import { GATE } from '../../gate/scenarios/index.ts';
+import { LATTICE } from '../../gate/target.ts';
 import { checkersOf } from '../../chaos/core/run/judgement.ts';
 import { copyTo } from './checkout.ts';
-import { edited } from '../../chaos/lattice/byzantine/edits.ts';
+import { edited } from '../../gate/byzantine/edits.ts';
 import { MUTANTS } from './mutants.ts';
 
 // test/mutants checks that every edit applies and compiles.

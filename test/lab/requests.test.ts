@@ -10,14 +10,14 @@ import { newDirectory } from '../support/directory.ts';
 import { FakeLattice } from '../support/fake-lattice.ts';
 import { CheckerSet } from '../../chaos/core/checker.ts';
 import { seeded } from '../../chaos/core/util/seeded.ts';
-import { Bank } from '../../chaos/lattice/cluster/bank.ts';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
-import { OBSERVED } from '../../chaos/lattice/observations.ts';
-import type { Probe } from '../../chaos/lattice/observations.ts';
-import { callersOf } from '../../chaos/lattice/requests/callers.ts';
-import { generateRequests } from '../../chaos/lattice/requests/generate.ts';
-import { Pass } from '../../chaos/lattice/requests/pass.ts';
-import { REQUEST_CHECKERS } from '../../chaos/lattice/requests/workload.ts';
+import { Bank } from '../../gate/cluster/bank.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
+import { OBSERVED } from '../../gate/observations.ts';
+import type { Probe } from '../../gate/observations.ts';
+import { callersOf } from '../../gate/requests/callers.ts';
+import { generateRequests } from '../../gate/requests/generate.ts';
+import { Pass } from '../../gate/requests/pass.ts';
+import { REQUEST_CHECKERS } from '../../gate/requests/workload.ts';
 
 /** In a node, the core refuses reserved keys. */
 class Lattice extends FakeLattice {

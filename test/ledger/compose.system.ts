@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { deferCleanUp } from '../support/clean-up.ts';
 import { integerFromEnv } from '../support/volume.ts';

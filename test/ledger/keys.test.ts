@@ -1,5 +1,5 @@
 /** How the ledger stores entries, checkpoints and the backlog of its archive, on one real node. */
-import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
+import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
 import { LatticeClient, LatticeError } from '../../client/index.ts';
 import { createArchiveFile } from '../../ledger/archive.ts';
 import { Chains, isBehindPage, PAGE } from '../../ledger/chains.ts';

@@ -1,9 +1,9 @@
 /** A witness on a real node loses its store, and the lattice returns an old copy of its register. */
 import { poll } from '../../chaos/core/util/poll.ts';
-import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
-import { idOf } from '../../chaos/lattice/ledger/ops.ts';
-import type { LedgerProcess } from '../../chaos/lattice/ledger/process.ts';
-import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
+import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
+import { idOf } from '../../gate/ledger/ops.ts';
+import type { LedgerProcess } from '../../gate/ledger/process.ts';
+import { Ledger } from '../../gate/ledger/sites.ts';
 import { LatticeClient } from '../../client/index.ts';
 
 const WAIT_MS = 30_000;

@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { openCluster, type RealCluster } from '../../chaos/lattice/cluster/open.ts';
+import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { idOf, type Transfer } from '../../chaos/lattice/ledger/ops.ts';
-import { LedgerProcess, type Told } from '../../chaos/lattice/ledger/process.ts';
-import { Ledger } from '../../chaos/lattice/ledger/sites.ts';
+import { idOf, type Transfer } from '../../gate/ledger/ops.ts';
+import { LedgerProcess, type Told } from '../../gate/ledger/process.ts';
+import { Ledger } from '../../gate/ledger/sites.ts';
 import { LatticeClient, type Json } from '../../client/index.ts';
 
 interface StoredEntry {

@@ -1,5 +1,5 @@
 /** Bugs that are planted both in real nodes (test/lab) and in simulated ones (mutants.ts). */
-import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
+import type { Edit } from '../../gate/byzantine/edits.ts';
 
 /** Goes with every planted bug. Otherwise an `always` could stop the node before a checker sees the bug. */
 export const withoutAssertions: Edit = { point: 'check-invariant', code: () => 'return;' };

@@ -10,7 +10,7 @@ import {
   saysP2pWhileUp,
   swallowsSiblings,
 } from './bugs.ts';
-import type { Edit } from '../../chaos/lattice/byzantine/edits.ts';
+import type { Edit } from '../../gate/byzantine/edits.ts';
 
 export interface Mutant extends Edit {
   readonly name: string;

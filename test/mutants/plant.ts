@@ -5,7 +5,7 @@
  *     AETHEL_MUTANT=<name> node --import ./test/mutants/plant.ts <program>
  */
 import assert from 'node:assert/strict';
-import { editOnLoad } from '../../chaos/lattice/byzantine/edits.ts';
+import { editOnLoad } from '../../gate/byzantine/edits.ts';
 import { withoutAssertions } from './bugs.ts';
 import { MUTANT_VARIABLE, mutantNamed } from './mutants.ts';
 

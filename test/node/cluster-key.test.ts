@@ -3,7 +3,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { useClosables } from '../support/closables.ts';
 import { CLUSTER_KEY as OLD, OTHER_CLUSTER_KEY as NEW } from '../support/cluster-keys.ts';
 import { newDirectory } from '../support/directory.ts';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import { VersionVector } from '../../node/protocol/state/version-vector.ts';

@@ -1,6 +1,6 @@
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { useClosables } from '../support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { volume } from '../support/volume.ts';

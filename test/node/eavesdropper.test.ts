@@ -2,7 +2,7 @@
  * Somebody who sees every byte between three nodes under load finds no key, value, name or root in them, neither with
  * both lungs nor with HTTP alone (P10).
  */
-import { readableIn } from '../../chaos/lattice/lungs/capture.ts';
+import { readableIn } from '../../gate/lungs/capture.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { volume } from '../support/volume.ts';

@@ -1,5 +1,5 @@
 /** Three nodes that were filled at the same time, so that each lacks records of the others. */
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { useClosables } from '../support/closables.ts';
 import { expectDegraded } from '../support/degraded.ts';
 import { startedNode, until, NodeProcess, type StartedNode } from '../support/node-process.ts';

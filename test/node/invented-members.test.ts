@@ -3,7 +3,7 @@
  * whose clocks are wrong (ADR 35).
  */
 import { createHash } from 'node:crypto';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import { P2pLung } from '../../node/lungs/p2p/p2p-lung.ts';

@@ -1,6 +1,6 @@
 /** Bounded views on real processes: twelve nodes that are told to leave the full mesh above nine (ADR 67). */
-import { isLinkedWithAll } from '../../chaos/lattice/cluster/linked.ts';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { ofMembers } from '../../node/cli/doctor.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { NEIGHBOURS_MAX } from '../../node/protocol/contact/neighbours.ts';

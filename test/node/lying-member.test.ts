@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Arena, HONEST } from '../lab/adversaries/arena.ts';
-import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { memberKeyOf } from '../../node/lungs/http/member.ts';
 import type { Digest } from '../../node/protocol/ids.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';

@@ -2,7 +2,7 @@
  * Whom a node met counts for `w=` at once and for good: on real processes that are killed before anything else was
  * written.
  */
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { useClosables } from '../support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';

@@ -1,6 +1,6 @@
 /** P6: without the cluster's key a peer can neither read nor write through either lung. */
 import { EntriesResponse } from '../../node/http/schemas.ts';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { RecordId } from '../../node/protocol/ids.ts';
 import { pathOf } from '../../node/protocol/state/merkle.ts';

@@ -1,7 +1,7 @@
 /** Signed notes of a real node: what they say is true, and an honest node never contradicts itself. */
-import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import type { ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { LogResponse, StateResponse } from '../../node/http/schemas.ts';
 import { doContradict, claimOfNote } from '../../node/protocol/state/log/contradiction.ts';
 import { readStateNote, type StateNote } from '../../node/protocol/state/proof/state-note.ts';

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import type { StatusResponse } from '../../node/http/schemas.ts';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { CLUSTER_KEY, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk, type Answer } from '../support/talk.ts';
 

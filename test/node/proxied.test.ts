@@ -2,7 +2,7 @@
  * Real nodes that breathe over HTTP alone, one of them behind a proxy with a habit. Whatever the habit, all that fits
  * through arrives.
  */
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { environment, freePort, NodeProcess, until } from '../support/node-process.ts';
 import { ReverseProxy, type Habits } from '../support/reverse-proxy.ts';
 

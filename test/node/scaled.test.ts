@@ -1,6 +1,6 @@
 /** A cluster that gets smaller on purpose keeps `w=majority`, on real processes (ADR 28). */
 import type { StatusResponse } from '../../node/http/schemas.ts';
-import { freePorts } from '../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { environment, NodeProcess, until } from '../support/node-process.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 

@@ -1,7 +1,7 @@
 /** `w=`: how many members have a write on disk before it is answered, on real processes. */
-import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import type { ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import { LatticeClient } from '../../chaos/lattice/cluster/client.ts';
+import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { judgeAcknowledgements } from '../../scripts/acknowledgements.ts';
 import { needs, SIGNALS } from '../support/requirements.ts';

@@ -2,8 +2,8 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import type { ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { LatticeClient } from '../../client/index.ts';
 import { StatusResponse } from '../../node/http/schemas.ts';
 import { keyUrl, talk } from '../support/talk.ts';

@@ -5,7 +5,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { z } from 'zod';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { startProcessCluster, type ProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
+import { startProcessCluster, type ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 
 const id = (bytes: number): z.ZodString => z.string().regex(new RegExp(`^[0-9a-f]{${2 * bytes}}$`));

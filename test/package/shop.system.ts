@@ -1,4 +1,4 @@
-/** The tests of targets/shop. ROUNDS=5 repeats them, and BUSY=4 runs busy loops beside the twin. */
+/** The tests of chaos/examples/shop. ROUNDS=5 repeats them, and BUSY=4 runs busy loops beside the twin. */
 import { besideBusyLoops, useShop } from './shop.ts';
 
 /** By bug: what the message of its test must say. */

@@ -1,4 +1,4 @@
-/** targets/shop as a team has it: with the lab from its tarball, and without root. */
+/** chaos/examples/shop as a team has it: with the lab from its tarball, and without root. */
 import { spawn } from 'node:child_process';
 import { chmodSync, cpSync, readdirSync } from 'node:fs';
 import path from 'node:path';
@@ -15,7 +15,7 @@ export function useShop(): Project {
     chmodSync(release, 0o755);
     await run('npm', ['run', 'release', '--', '--only', 'lab', '--out', release], { cwd: ROOT });
     const tarball = path.join(release, readdirSync(release).find((name) => name.endsWith('.tgz')) ?? '');
-    cpSync(path.join(ROOT, 'targets/shop'), project.directory, { recursive: true });
+    cpSync(path.join(ROOT, 'chaos/examples/shop'), project.directory, { recursive: true });
     await project.install(`--save-dev --ignore-scripts ${tarball} jest@${manifest.devDependencies.jest}`);
   });
   afterAll(() => project.remove());

@@ -30,7 +30,7 @@ const ENVIRONMENTS: readonly Environment[] = [
 const PODMAN_PACKAGES = ['podman=5.8.2', 'crun=1.27', 'netavark=1.17.2', 'aardvark-dns=1.16.0'];
 
 const CHAOS = 'as-user npm run --silent chaos --';
-const SWEEP = `${CHAOS} sweep --target targets/shop/target-double.yml --only message --fail-fast --repeats 2`;
+const SWEEP = `${CHAOS} sweep --target chaos/examples/shop/target-double.yml --only message --fail-fast --repeats 2`;
 /** The builder of images creates no container, network or volume. */
 const LIST_RESOURCES = `docker ps --all --format '{{.Names}}'; docker volume ls --quiet
 docker network ls --format '{{.Name}}' | sort`;

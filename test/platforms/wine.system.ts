@@ -11,7 +11,7 @@ const SET_UP_MS = 1_800_000;
 /** Unit tests of the code that differs on Windows. Wine is too slow for all tests. */
 const WINDOWS_TESTS = [
   'chaos/compose/shell-command.test.ts',
-  'chaos/lattice/cluster/processes/platforms.test.ts',
+  'gate/cluster/processes/platforms.test.ts',
   'node/cli/key-change.test.ts',
   'node/cli/token-command.test.ts',
   'scripts/launch.test.ts',
@@ -34,7 +34,7 @@ needs(LINUX, X64, ROOT_USER, checkProgram('debootstrap')).describe('on Windows',
     const found = output.replaceAll('\\', '/').match(/(?<=aethel lattice\/).*\.test\.ts/g) ?? [];
 
     const slowTests: readonly string[] = PATIENT;
-    const allTests = globSync('{node,client,ledger,sim,chaos,dashboard,bench,scripts,test}/**/*.test.ts', {
+    const allTests = globSync('{node,client,ledger,sim,chaos,gate,demo,bench,scripts,test}/**/*.test.ts', {
       cwd: ROOT,
     });
     expect(found.toSorted()).toEqual(allTests.filter((file) => !slowTests.includes(file)).toSorted());

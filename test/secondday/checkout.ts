@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { cpSync } from 'node:fs';
 import path from 'node:path';
-import { CHECKOUT, NODE_IMAGE } from '../../chaos/lattice/cluster/containers/image.ts';
+import { CHECKOUT, NODE_IMAGE } from '../../gate/cluster/containers/image.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
 import { deferCleanUp } from '../support/clean-up.ts';

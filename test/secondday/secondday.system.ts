@@ -6,7 +6,7 @@
 import { Lab } from 'aethel-chaos';
 import 'aethel-chaos/jest';
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
-import { ensureNodeImage } from '../../chaos/lattice/cluster/containers/image.ts';
+import { ensureNodeImage } from '../../gate/cluster/containers/image.ts';
 import { keyUrl, talk } from '../support/talk.ts';
 import { audit } from './audit.ts';
 import { Checkout } from './checkout.ts';

@@ -1,7 +1,7 @@
 /** Three node processes whose links a test can cut. Clients reach all of them throughout. */
 import { randomBytes } from 'node:crypto';
-import { startProcessCluster } from '../../chaos/lattice/cluster/processes/cluster.ts';
-import type { Demand } from '../../chaos/lattice/cluster/processes/links.ts';
+import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
+import type { Demand } from '../../gate/cluster/processes/links.ts';
 import { until } from './node-process.ts';
 import { keyUrl, talk } from './talk.ts';
 

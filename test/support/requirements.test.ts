@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 
 const TEST_FILES = globSync(
-  '{node,client,ledger,sim,chaos,dashboard,bench,scripts,test}/**/*.test.ts',
+  '{node,client,ledger,sim,chaos,gate,demo,bench,scripts,test}/**/*.test.ts',
 ).filter((file) => !file.endsWith('requirements.test.ts'));
 
 function findFiles(isMatch: (source: string) => boolean): readonly string[] {

@@ -4,7 +4,7 @@
  * If any more code runs after that, it prints SURVIVED.
  */
 import { writeSync } from 'node:fs';
-import { editOnLoad } from '../../chaos/lattice/byzantine/edits.ts';
+import { editOnLoad } from '../../gate/byzantine/edits.ts';
 import { always } from '../../node/protocol/assertions.ts';
 
 function plantedBug(): never {

@@ -6,7 +6,7 @@
  */
 import path from 'node:path';
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
-import { ensureNodeImage, NODE_IMAGE } from '../../chaos/lattice/cluster/containers/image.ts';
+import { ensureNodeImage, NODE_IMAGE } from '../../gate/cluster/containers/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { useSandbox } from '../support/sandbox.ts';
 

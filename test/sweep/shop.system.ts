@@ -1,4 +1,4 @@
-/** `sweep` on targets/shop, with one workload and no hand-written fault. All of it takes about an hour. */
+/** `sweep` on chaos/examples/shop, with one workload and no hand-written fault. All of it takes about an hour. */
 import { poll } from '../../chaos/core/util/poll.ts';
 import { besideBusyLoops, useShop } from '../package/shop.ts';
 import { docker } from '../secondday/docker.ts';

@@ -18,7 +18,7 @@ export async function lab(
   const options = ['new', 'target'].includes(args[0] ?? '')
     ? []
     : ['--seed', '1', '--results', path.join(scratch, 'results')];
-  const child = spawn(process.execPath, ['chaos/lattice/main.ts', ...args, ...options], {
+  const child = spawn(process.execPath, ['gate/main.ts', ...args, ...options], {
     cwd: ROOT,
     env: { ...process.env, ...env },
     timeout: 600_000,

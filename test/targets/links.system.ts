@@ -1,4 +1,4 @@
-/** Links, stable endpoints, clocks and hogs on real containers: those of targets/shop. */
+/** Links, stable endpoints, clocks and hogs on real containers: those of chaos/examples/shop. */
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Lab } from 'aethel-chaos';
@@ -7,7 +7,7 @@ import pg from 'pg';
 import { docker } from '../secondday/docker.ts';
 import { lab as command, ROOT, scratch } from './lab.ts';
 
-const SHOP = path.join(ROOT, 'targets/shop');
+const SHOP = path.join(ROOT, 'chaos/examples/shop');
 const shop = Lab.target(path.join(SHOP, 'target.yml'))
   .resultsIn(scratch)
   .prepareFor({ clock: 'api', jumpMs: 1, driftPpm: 0 })

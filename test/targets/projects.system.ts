@@ -10,7 +10,7 @@ import { FAULTS_IMAGE } from '../../chaos/backends/docker/image.ts';
 import { docker } from '../secondday/docker.ts';
 import { lab as chaos, scratch } from './lab.ts';
 
-const ETCD = 'targets/etcd/target.yml';
+const ETCD = 'chaos/examples/etcd/target.yml';
 const QUEUE = 'test/targets/queue/compose.yml';
 
 it.each([

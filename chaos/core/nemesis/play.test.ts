@@ -1,18 +1,18 @@
 import { CheckerSet } from '../checker.ts';
 import { limits } from '../limits.ts';
-import { honestRoot } from '../../lattice/store/checkers/honest-root.ts';
-import { startSimulatedCluster } from '../../lattice/cluster/simulated/cluster.ts';
+import { honestRoot } from '../../../gate/store/checkers/honest-root.ts';
+import { startSimulatedCluster } from '../../../gate/cluster/simulated/cluster.ts';
 import { NodeStartError } from '../cluster.ts';
 import type { Cluster } from '../cluster.ts';
-import { withFaults } from '../../lattice/cluster/open.ts';
-import type { OpenedCluster } from '../../lattice/cluster/open.ts';
+import { withFaults } from '../../../gate/cluster/open.ts';
+import type { OpenedCluster } from '../../../gate/cluster/open.ts';
 import type { Evidence, Fault } from '../fault.ts';
 import { isolate } from '../grudges.ts';
 import { History } from '../history/history.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Time } from '../util/time.ts';
 import { seeded } from '../util/seeded.ts';
-import { LATTICE } from '../../lattice/target.ts';
+import { LATTICE } from '../../../gate/target.ts';
 import { runClients } from '../workload.ts';
 import type { Clients } from '../workload.ts';
 import { Secrets } from '../util/secrets.ts';
@@ -22,7 +22,7 @@ import type { Step } from './schedule.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
 import type { Op } from '../history/op.ts';
 import { LAB, FAULT } from '../history/events.ts';
-import { OBSERVED } from '../../lattice/observations.ts';
+import { OBSERVED } from '../../../gate/observations.ts';
 import type { FaultSpec } from '../fault-spec.ts';
 
 function kill(id: number, at: number, holdMs: number): Step {

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { newDirectory } from '../../../test/support/directory.ts';
 import { sampleResults } from '../../../test/support/lab/sample-results.ts';
 import { recoveryFrom } from '../history/measures.ts';
-import { TRANSLATIONS } from '../../lattice/portuguese.ts';
+import { TRANSLATIONS } from '../../../gate/portuguese.ts';
 import type { Results } from './results.ts';
 import { runGateAndReport } from '../../report/write.ts';
 import type { Target } from '../target.ts';

@@ -1,7 +1,7 @@
 import type { Checker } from '../checker.ts';
 import { judged } from '../checker.ts';
 import { isolate } from '../grudges.ts';
-import { LATTICE } from '../../lattice/target.ts';
+import { LATTICE } from '../../../gate/target.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
 import { run } from './run.ts';
 import { shrinkRun } from './shrink.ts';

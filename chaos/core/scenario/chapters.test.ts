@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../../test/support/directory.ts';
-import { LATTICE } from '../../lattice/target.ts';
+import { LATTICE } from '../../../gate/target.ts';
 import { judgeAgain } from '../../pack/judge-again.ts';
 import { renderGateOutcome } from '../../report/gate-outcome.ts';
 import { runAndReport } from '../../report/write.ts';

@@ -2,13 +2,13 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
-import { LATTICE_SCHEMA } from '../../lattice/schema.ts';
+import { LATTICE_SCHEMA } from '../../../gate/schema.ts';
 import { checkersOf } from '../run/judgement.ts';
 import { verbsOf } from './verbs.ts';
 import { BadFileError } from '../util/files.ts';
 import { Schedule, withLeader } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
-import { readOwnScenario, SCENARIOS } from '../../lattice/scenarios/index.ts';
+import { readOwnScenario, SCENARIOS } from '../../../gate/scenarios/index.ts';
 import { namedBy } from '../fault-spec.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -147,7 +147,7 @@ describe('a scenario file', () => {
   it('that is shipped is listed under the name of its file', () => {
     const listed = [...SCENARIOS.values()].filter(({ source }) => source !== undefined);
     expect(listed.map(({ name }) => `${name}.yml`).toSorted()).toEqual(
-      readdirSync(new URL('../../lattice/scenarios/shipped', import.meta.url)).toSorted(),
+      readdirSync(new URL('../../../gate/scenarios/shipped', import.meta.url)).toSorted(),
     );
   });
 });

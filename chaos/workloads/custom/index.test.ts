@@ -8,7 +8,7 @@ import { sampleResults } from '../../../test/support/lab/sample-results.ts';
 import { ANY_TARGET } from '../../compose/schema.ts';
 import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../../core/scenario/file.ts';
 import type { Target } from '../../core/target.ts';
-import { LATTICE } from '../../lattice/target.ts';
+import { LATTICE } from '../../../gate/target.ts';
 import { judgeAgain } from '../../pack/judge-again.ts';
 import { runAndReport } from '../../report/write.ts';
 import { recoveryWorkload } from '../../compose/recovery.ts';

@@ -11,7 +11,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../../../chaos/core/util/poll.ts';
-import { freePorts } from '../../../chaos/lattice/cluster/processes/free-ports.ts';
+import { freePorts } from '../../../gate/cluster/processes/free-ports.ts';
 import type { LungName } from '../../../node/protocol/events.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
 import { environment, NodeProcess, until } from '../../support/node-process.ts';

@@ -3,8 +3,8 @@
  * until it reads a `FuzzOrder` on standard input.
  */
 import { createInterface } from 'node:readline';
-import { editOnLoad } from '../../../chaos/lattice/byzantine/edits.ts';
-import { untrueCore } from '../../../chaos/lattice/byzantine/untrue-core.ts';
+import { editOnLoad } from '../../../gate/byzantine/edits.ts';
+import { untrueCore } from '../../../gate/byzantine/untrue-core.ts';
 import type { Core } from '../../../node/protocol/core.ts';
 import type { Signer } from '../../../node/protocol/state/signature.ts';
 import { interceptEncoders, setMessageFilter } from './encoders.ts';

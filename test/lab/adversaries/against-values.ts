@@ -1,6 +1,6 @@
 /** Adversaries that want values to vanish, or deleted ones to come back. */
-import type { Edit } from '../../../chaos/lattice/byzantine/edits.ts';
-import type { RealNode } from '../../../chaos/lattice/cluster/open.ts';
+import type { Edit } from '../../../gate/byzantine/edits.ts';
+import type { RealNode } from '../../../gate/cluster/open.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, ViolationError, replaceState, restart, STATE, type Arena } from './arena.ts';
 
@@ -55,7 +55,7 @@ export const AGAINST_VALUES: readonly Adversary[] = [
     ],
     async attack(arena) {
       const [writer, ...silent] = arena.honest;
-      await arena.join({ program: 'chaos/lattice/byzantine/node.ts', env: { AETHEL_LIES: 'acknowledges' } });
+      await arena.join({ program: 'gate/byzantine/node.ts', env: { AETHEL_LIES: 'acknowledges' } });
       // A node that has noticed the silence refuses the write before it asks anybody.
       await arena.until('a write waits for the frozen members', async () => {
         await arena.untilCounted(arena.honest.length + 1);

@@ -3,11 +3,11 @@ import axios from 'axios';
 import type { LieName } from '../../../sim/lies/table.ts';
 import { StatusResponse } from '../../../node/http/schemas.ts';
 import { poll } from '../../../chaos/plugin.ts';
-import type { ContainerCluster } from '../../../chaos/lattice/cluster/containers/cluster.ts';
-import type { ProcessCluster } from '../../../chaos/lattice/cluster/processes/cluster.ts';
-import type { Guest } from '../../../chaos/lattice/cluster/cluster.ts';
-import type { RealNode } from '../../../chaos/lattice/cluster/open.ts';
-import { TRIAL_KEYS } from '../../../chaos/lattice/cluster/trial-keys.ts';
+import type { ContainerCluster } from '../../../gate/cluster/containers/cluster.ts';
+import type { ProcessCluster } from '../../../gate/cluster/processes/cluster.ts';
+import type { Guest } from '../../../gate/cluster/cluster.ts';
+import type { RealNode } from '../../../gate/cluster/open.ts';
+import { TRIAL_KEYS } from '../../../gate/cluster/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
 export const HONEST = 3;
@@ -76,7 +76,7 @@ export class Arena {
    */
   async joinLiar(lie: LieName, links = 1): Promise<RealNode> {
     const env = { AETHEL_LIES: lie, AETHEL_LIE_LINKS: String(links) };
-    const liar = await this.join({ program: 'chaos/lattice/byzantine/node.ts', env });
+    const liar = await this.join({ program: 'gate/byzantine/node.ts', env });
     await this.untilLogged(liar, ` the lie ${lie}`);
     return liar;
   }

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { newDirectory } from '../directory.ts';
 
-const MAIN = fileURLToPath(new URL('../../../chaos/lattice/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../../gate/main.ts', import.meta.url));
 
 /** @returns its file */
 export function simulatedPack(): string {

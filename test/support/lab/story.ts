@@ -4,8 +4,8 @@ import type { SyncMode } from '../../../node/protocol/events.ts';
 import type { Op, OpOf } from '../../../chaos/core/history/op.ts';
 import type { CallOf } from '../../../chaos/core/history/call.ts';
 import { LAB, FAULT } from '../../../chaos/core/history/events.ts';
-import { OBSERVED } from '../../../chaos/lattice/observations.ts';
-import { STORE } from '../../../chaos/lattice/store/calls.ts';
+import { OBSERVED } from '../../../gate/observations.ts';
+import { STORE } from '../../../gate/store/calls.ts';
 import { faultFacts } from './fault-facts.ts';
 
 export const NODES = ['a', 'b', 'c'];

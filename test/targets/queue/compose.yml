@@ -3,7 +3,7 @@ name: queue
 
 x-image: &image
   build:
-    context: ../../../targets
+    context: ../../../chaos/examples
     network: host
     args:
       BASE: ${AETHEL_BASE_IMAGE:-debian:bookworm-slim}

@@ -1,0 +1,19 @@
+# ZooKeeper. Its writes are linearizable. A server answers reads by itself, so they can be stale.
+name: zookeeper
+compose: [compose.yml]
+services:
+  zookeeper:
+    replicas: 3
+    disk: /data
+    ports: { client: 2181, quorum: 2888, election: 3888 }
+    ready: { tcp: srvr, ok: 'Mode: (leader|follower)' }
+clients: { port: client }
+leader: { tcp: srvr, ok: 'Mode: leader' }
+adapter-module: adapter.ts
+claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, recovery: 40s }
+gate:
+  - experiment: ../scenarios/kill.yml
+  - experiment: ../scenarios/freeze.yml
+  - experiment: ../scenarios/minority.yml
+  - experiment: ../scenarios/majority.yml
+  - experiment: ../scenarios/power-loss.yml

@@ -1,0 +1,237 @@
+/** The room, its faults and its tour when commands come at a bad moment. The nodes and faults are stand-ins. */
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
+import type { BooksView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
+import { emptyRoom, faultsInForce } from '../room/reduce.ts';
+import { FAULT } from '../../chaos/core/history/events.ts';
+import { History } from '../../chaos/core/history/history.ts';
+import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
+import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
+import type { RealCluster } from '../../gate/cluster/open.ts';
+import { Faults } from './faults.ts';
+import { Room } from './room.ts';
+import type { RoomModules } from './room.ts';
+import { RoomRefusal } from './server.ts';
+import { NEMESIS_OPTIONS, type Session } from './sessions.ts';
+import { Tour } from './tour.ts';
+import type { TourModules } from './tour.ts';
+import { until } from './patience.ts';
+
+describe('the room', () => {
+  it('starts one tour when a second command comes while it lifts the faults, and can stop it then', async () => {
+    const room = new Room(standIns().modules, () => undefined, {
+      pace: { readMs: 0, transfers: 1, budgetMs: 0 },
+    });
+    const ended = new AbortController();
+    const running = room.run(ended.signal);
+    await room.execute({ do: 'kill', node: 'node3' });
+    const [first, second] = await Promise.allSettled([
+      room.execute({ do: 'tour' }),
+      room.execute({ do: 'tour' }),
+      room.execute({ do: 'stop-tour' }),
+    ]);
+    expect(first.status).toBe('fulfilled');
+    expect(second).toMatchObject({ reason: expect.any(RoomRefusal) });
+    await until(() => room.view.tour?.running === false, { everyMs: 5, budgetMs: 10_000 });
+    expect(room.view.tour?.steps.map(({ state }) => state)).toEqual(Array(10).fill('skipped'));
+    ended.abort();
+    await running;
+  });
+
+  it('refuses a conflict across a partition, and names the reason', async () => {
+    const room = new Room(standIns().modules, () => undefined);
+    await room.execute({ do: 'partition', groups: [['node1'], ['node2', 'node3']], lung: 'both' });
+    await expect(room.execute({ do: 'conflict' })).rejects.toThrow('node1 and node3 cannot reach each other');
+  });
+
+  it('refuses to kill a frozen node', async () => {
+    const room = new Room(standIns().modules, () => undefined);
+    await room.execute({ do: 'freeze', node: 'node2' });
+    await expect(room.execute({ do: 'kill', node: 'node2' })).rejects.toThrow(RoomRefusal);
+  });
+
+  it('lifts the other faults when one cannot be lifted, and that one at the next try', async () => {
+    const { modules, stuck } = standIns();
+    const room = new Room(modules, () => undefined);
+    await room.execute({ do: 'kill', node: 'node1' });
+    await room.execute({ do: 'freeze', node: 'node2' });
+    stuck.add('kill');
+    await expect(room.execute({ do: 'heal-all' })).rejects.toThrow('kill is stuck');
+    expect(faultsInForce(room.view).map(({ request }) => request.kind)).toEqual(['kill']);
+    stuck.clear();
+    await room.execute({ do: 'heal-all' });
+    expect(faultsInForce(room.view)).toEqual([]);
+  });
+
+  it('keeps its faults and accepts new ones after a node did not restart, and records what happened', async () => {
+    const { modules, cluster, stuck, phases } = standIns();
+    const room = new Room(modules, () => undefined);
+    await room.execute({ do: 'kill', node: 'node1' });
+    await room.execute({ do: 'freeze', node: 'node2' });
+    stuck.add('kill');
+    await expect(room.execute({ do: 'restart', node: 'node1' })).rejects.toThrow('kill is stuck');
+    await room.execute({ do: 'freeze', node: 'node3' });
+    expect(cluster.nodes.map(({ state }) => state)).toEqual(['stopped', 'frozen', 'frozen']);
+    expect(phases).not.toContain('1 lifted');
+    stuck.clear();
+    await room.execute({ do: 'restart', node: 'node1' });
+    expect(phases.slice(-2)).toEqual(['1 lifted', '1 gone']);
+  });
+
+  it('says why a fault did not begin, and does not show it', async () => {
+    const { modules, failing } = standIns();
+    const room = new Room(modules, () => undefined);
+    failing.add('kill');
+    await expect(room.execute({ do: 'kill', node: 'node1' })).rejects.toThrow('kill has failed');
+    await room.execute({ do: 'freeze', node: 'node2' });
+    expect(faultsInForce(room.view).map(({ request }) => request.kind)).toEqual(['freeze']);
+  });
+});
+
+describe('a path between two nodes', () => {
+  it('may change its lung at a third node, as long as that one runs', async () => {
+    const { faults } = standIns();
+    await faults.cut(['node1'], 'p2p');
+    await faults.cut(['node3'], 'http');
+    expect(faults.leavesPath('node1', 'node3')).toBe(true);
+    await faults.inject({ kind: 'kill', node: 'node2' });
+    expect(faults.leavesPath('node1', 'node3')).toBe(false);
+  });
+});
+
+describe('the tour', () => {
+  it('injects no fault when it is stopped during an announcement', async () => {
+    const { events, stop, play } = tourOn(standIns(), { cutP2p: () => stop.abort() });
+    await play();
+    expect(events.filter(({ type }) => type === 'begun')).toEqual([]);
+  });
+
+  it('shows that it has ended when a fault cannot be lifted', async () => {
+    const parts = standIns();
+    const { events, play } = tourOn(parts, { kill: () => parts.stuck.add('kill') });
+    await expect(play()).rejects.toThrow('kill is stuck');
+    expect(events.at(-1)).toMatchObject({ tour: { running: false } });
+  });
+
+  it('refutes every step after a checker has seen a violation', async () => {
+    const { step, check, play } = tourOn(standIns(), { heal: () => (check.verdict = 'fail') });
+    await play();
+    expect(step('split')?.state).toBe('pass');
+    expect(step('audit')).toMatchObject({ state: 'fail', detail: { type: 'violation' } });
+  });
+
+  it.each([
+    ['refutes that payments continue without a transfer', 0, { state: 'fail', detail: { type: 'stalled' } }],
+    ['confirms that payments continue when they are only slow', 1, { state: 'pass' }],
+  ])('%s', async (_, transfersPerLook, outcome) => {
+    const { step, play } = tourOn(standIns(), {}, transfersPerLook);
+    await play();
+    expect(step('split')).toMatchObject(outcome);
+  });
+});
+
+/**
+ * Three nodes that never answer. A fault only sets their state. One whose kind is in `failing` cannot be injected, and
+ * one whose kind is in `stuck` cannot be lifted.
+ */
+function standIns() {
+  const nodes = ['node1', 'node2', 'node3'].map((name) => ({
+    name,
+    state: 'running',
+    url: 'http://127.0.0.1:1',
+  }));
+  const stuck = new Set<FaultSpec['kind']>();
+  const failing = new Set<FaultSpec['kind']>();
+  const fault = (spec: FaultSpec) => {
+    const set = (state: string): void => {
+      if (spec.kind !== 'kill' && spec.kind !== 'freeze') return;
+      for (const node of nodes) if (spec.nodes?.includes(node.name)) node.state = state;
+    };
+    const evidence = async () => ({ ok: true, checks: [], dropped: 0 });
+    const inject = async () => {
+      if (failing.has(spec.kind)) throw new Error(`${spec.kind} has failed`);
+      set(spec.kind === 'kill' ? 'stopped' : 'frozen');
+      return { beganAt: 0, completeAt: 0 };
+    };
+    const lift = async () => {
+      if (stuck.has(spec.kind)) throw new Error(`${spec.kind} is stuck`);
+      set('running');
+      return 0;
+    };
+    return { inject, evidence, lift, heal: () => lift().then(evidence) };
+  };
+  const describe = (spec: FaultSpec) => ({ spec, nodes: [] });
+  const cluster = {
+    backend: 'processes',
+    nodes,
+    supports: () => null,
+    fault,
+    describe,
+  } as unknown as RealCluster;
+  const history = new History(null);
+  const phases: string[] = [];
+  history.listen((op) => FAULT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
+  const lab = standaloneLab(cluster, history);
+  const payers = {
+    gateways: [],
+    reports: new Map(),
+    ledger: { layout: {}, processes: [] },
+    pay: async () => ({}),
+  };
+  const current = {
+    nemesis: new Nemesis(lab, [], NEMESIS_OPTIONS),
+    payers,
+    openedAt: Infinity,
+  } as unknown as Session;
+  const run: RoomModules['sessions']['run'] = async ({ opening, opened }) =>
+    void [opening(lab), opened(current)];
+  const events: RoomEvent[] = [];
+  const faults = new Faults(
+    cluster,
+    () => current,
+    (event) => events.push(event),
+  );
+  return {
+    cluster,
+    stuck,
+    failing,
+    phases,
+    events,
+    faults,
+    modules: { cluster, sessions: { current, run } } as RoomModules,
+  };
+}
+
+/** A tour that never waits. Every audit finds nothing wrong. */
+function tourOn(
+  { faults, events }: ReturnType<typeof standIns>,
+  whenAnnounced: Partial<Record<TourStepName, () => unknown>>,
+  transfersPerLook = 1,
+) {
+  const stop = new AbortController();
+  const books = { sites: [{ name: 'north', nodes: ['node1'], processes: [] }] } as unknown as BooksView;
+  let view: RoomView = { ...emptyRoom(0, 'processes'), books };
+  let settled = 0;
+  const apply = (event: RoomEvent): void => {
+    events.push(event);
+    if (event.type !== 'tour') return;
+    view = { ...view, tour: event.tour };
+    for (const { name, state } of event.tour.steps) if (state === 'announced') whenAnnounced[name]?.();
+  };
+  const check = { verdict: 'unknown' };
+  const modules = {
+    books: { check: () => [check], stopwatch: () => () => 0, settledAt: () => (settled += transfersPerLook) },
+    zeca: { spend: () => undefined },
+    activeProcess: () => 'north-1',
+    audit: async () => ({ results: { verdict: 'pass', checks: [] } }),
+    faults,
+    view: () => view,
+    apply,
+  };
+  const tour = new Tour(
+    modules as unknown as TourModules,
+    { readMs: 0, transfers: 100, budgetMs: 0 },
+    stop.signal,
+  );
+  const step = (name: TourStepName) => view.tour?.steps.find((one) => one.name === name);
+  return { events, stop, step, check, play: () => tour.play() };
+}

@@ -1,0 +1,72 @@
+import { faultFacts } from '../../test/support/lab/fault-facts.ts';
+import { judge } from '../../test/support/lab/judge.ts';
+import { starved } from '../../test/support/lab/story.ts';
+import { FAULT, LAB } from '../../chaos/core/history/events.ts';
+import { OBSERVED } from '../observations.ts';
+import {
+  healthRecovers,
+  linksRecover,
+  poolsRecover,
+  removedKeysStayOut,
+  revokedStaysOut,
+  writesRecover,
+} from './checkers.ts';
+
+const END = 40_000;
+const RECOVERED = { ...LAB.mark.op('recovered'), time: 1_000 };
+const STARVED = starved(0, END);
+
+describe.each([linksRecover, writesRecover, healthRecovers, poolsRecover])('$name', (checker) => {
+  const createAudit = (problems: { node: string; what: string }[], check = checker.name) => ({
+    ...OBSERVED.audit.op({ check, from: RECOVERED.time, problems }),
+    time: END,
+  });
+  const failedAudit = createAudit([{ node: 'b', what: 'is stuck' }]);
+
+  it('passes if each recovery has an audit without problems', () => {
+    expect(judge(checker, [RECOVERED, createAudit([])]).verdict).toBe('pass');
+  });
+
+  it('fails on a problem, even if a later audit finds none', () => {
+    expect(judge(checker, [RECOVERED, failedAudit, RECOVERED, createAudit([])])).toMatchObject({
+      verdict: 'fail',
+      violations: [{ text: 'b is stuck', at: END, node: 'b' }],
+    });
+  });
+
+  it('is open if a recovery has no audit of this part', () => {
+    const history = [RECOVERED, createAudit([]), RECOVERED, createAudit([], 'another-part')];
+    expect(judge(checker, history).verdict).toBe('unknown');
+  });
+
+  it('is open if the machine was starved while the problem lasted', () => {
+    expect(judge(checker, [RECOVERED, STARVED, failedAudit]).verdict).toBe('unknown');
+  });
+});
+
+describe.each([
+  { checker: revokedStaysOut, kind: 'revocation' },
+  { checker: removedKeysStayOut, kind: 'new-key' },
+])('$checker.name', ({ checker, kind }) => {
+  const fault = { ...FAULT.op({ id: 0, phase: 'begun', ...faultFacts({ kind }) }), time: 0 };
+  const createProbe = (found: string) => ({
+    ...OBSERVED.probe.op({ check: checker.name, what: 'a request', wanted: ['403'], found }, 'b'),
+    time: END,
+  });
+
+  it('gives no result in a run without its fault', () => {
+    expect(() => judge(checker, [RECOVERED])).toThrow('gives no result');
+  });
+
+  it('is open if nothing was tried after its fault', () => {
+    expect(judge(checker, [fault, RECOVERED]).verdict).toBe('unknown');
+  });
+
+  it('passes if every attempt was refused', () => {
+    expect(judge(checker, [fault, createProbe('403')]).verdict).toBe('pass');
+  });
+
+  it('fails if an attempt succeeded, even on a starved machine', () => {
+    expect(judge(checker, [fault, createProbe('403'), STARVED, createProbe('200')]).verdict).toBe('fail');
+  });
+});

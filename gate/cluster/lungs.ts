@@ -1,0 +1,17 @@
+/** The lattice's ports have the names of its lungs as roles. */
+import { coversPort } from '../../chaos/plugin.ts';
+import type { OnPorts } from '../../chaos/plugin.ts';
+
+/** The two ways between nodes, each with a port of its own. */
+export type Lung = 'p2p' | 'http';
+
+export type Lungs = 'p2p' | 'http' | 'both';
+
+export function lungsOf(spec: OnPorts): Lungs {
+  if (!coversPort(spec, 'p2p')) return 'http';
+  return coversPort(spec, 'http') ? 'both' : 'p2p';
+}
+
+export function onLungs(lungs: Lungs): OnPorts {
+  return lungs === 'both' ? {} : { ports: [lungs] };
+}

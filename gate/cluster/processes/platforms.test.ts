@@ -1,0 +1,39 @@
+/** What the process cluster does on other systems. Only `process.platform` is simulated. */
+import { randomUUID } from 'node:crypto';
+import { useSimulatedPlatform } from '../../../test/support/simulated-platform.ts';
+import { withFaults } from '../open.ts';
+import { startProcessCluster, type ProcessCluster } from './cluster.ts';
+
+const nodes = ['node1'];
+const simulatePlatform = useSimulatedPlatform();
+let cluster: ProcessCluster;
+
+async function startClusterOn(platform: NodeJS.Platform) {
+  simulatePlatform(platform);
+  const main = process.env['BUILT_NODE'];
+  cluster = await startProcessCluster({ nodes: 1, runId: `test-${randomUUID()}`, ...(main && { main }) });
+  return withFaults(cluster);
+}
+
+afterEach(() => cluster.close());
+
+it('refuses the faults that need SIGSTOP, bash or /proc on Windows', async () => {
+  const { supports } = await startClusterOn('win32');
+  expect(supports({ kind: 'freeze', nodes })).toMatch(/cannot freeze processes/);
+  expect(supports({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toMatch(/on Windows/);
+  expect(supports({ kind: 'failpoint', nodes })).toMatch(/on Windows/);
+  expect(supports({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
+  expect(supports({ kind: 'kill', nodes })).toBeNull();
+});
+
+it('lets a node shut down on Windows', async () => {
+  const [node] = (await startClusterOn('win32')).nodes;
+  expect(await node?.stop()).toMatchObject({ graceful: true, exitCode: 0 });
+  expect(await node?.logs()).toContain('Shutdown: SIGTERM');
+});
+
+it('refuses the fault that needs /proc on macOS', async () => {
+  const { supports } = await startClusterOn('darwin');
+  expect(supports({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
+  expect(supports({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toBeNull();
+});

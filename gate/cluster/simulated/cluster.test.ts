@@ -1,0 +1,107 @@
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { jest } from '@jest/globals';
+import { PendingChanges } from '../../../node/protocol/state/pending-changes.ts';
+import { TrieNodes } from '../../../node/protocol/state/memory/trie-nodes.ts';
+import { failedIn } from '../../../chaos/plugin.ts';
+import { run } from '../../../chaos/core/run/run.ts';
+import { LATTICE } from '../../target.ts';
+import { SCENARIOS } from '../../scenarios/index.ts';
+import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';
+import { startSimulatedCluster } from './cluster.ts';
+import { VirtualTime } from './time.ts';
+import { newDirectory } from '../../../test/support/directory.ts';
+
+const directory = newDirectory();
+
+async function played(name: string, seed: number) {
+  const scenario = SCENARIOS.get(name);
+  if (scenario === undefined) throw new Error(`there is no ${name}`);
+  const ended = await run({
+    target: LATTICE,
+    scenario,
+    backend: 'simulated',
+    nodes: 5,
+    rounds: 1,
+    durationMs: null,
+    seed,
+    resultsIn: directory,
+    signal: new AbortController().signal,
+    progress: () => {},
+  });
+  const lines = readFileSync(path.join(ended.directory, 'history.jsonl'), 'utf8').split('\n');
+  return { ...ended.results, lines: lines.slice(1) };
+}
+
+describe('a scenario in the simulated backend', () => {
+  it.each(['p2p-cut', 'halves', 'node-kill', 'forced-modes', 'clock-jump'])('passes: %s', async (name) => {
+    const { verdict, reasons } = await played(name, 3);
+    expect({ verdict, reasons }).toEqual({ verdict: 'pass', reasons: [] });
+  });
+
+  it('is the same to the last line with the same seed, and another with another', async () => {
+    const first = await played('p2p-cut', 8);
+    expect((await played('p2p-cut', 8)).lines).toEqual(first.lines);
+    expect((await played('p2p-cut', 9)).lines).not.toEqual(first.lines);
+  });
+
+  it('proves nothing where the backend cannot play it', async () => {
+    expect((await played('disk-full', 3)).verdict).toBe('unsupported');
+  });
+});
+
+describe('a bug inside a node', () => {
+  afterEach(() => jest.restoreAllMocks());
+
+  it('fails the run if only the oracle sees it', async () => {
+    jest.spyOn(PendingChanges.prototype, 'remove').mockImplementation(() => {});
+    const { verdict, checks, reasons } = await played('node-kill', 3);
+    expect(verdict).toBe('fail');
+    expect(failedIn({ checks })).toEqual(['stays-up']);
+    expect(reasons.join()).toMatch(/the oracle saw P8 broken/);
+  });
+
+  it('fails the run if it breaks an invariant', async () => {
+    jest.spyOn(TrieNodes.prototype, 'setCount').mockImplementation(() => {});
+    const { verdict, reasons } = await played('node-kill', 3);
+    expect(verdict).toBe('fail');
+    expect(reasons.join()).toMatch(
+      /node\d ended with exit code 1: InvariantError: invariant broken: the top of the trie/,
+    );
+  });
+});
+
+describe('a simulated node', () => {
+  it('gives no answer while it stands still or is down, and takes writes again afterwards', async () => {
+    const cluster = startSimulatedCluster({ nodes: 2, runId: 'test', seed: 1 });
+    const [node] = cluster.nodes;
+    if (node === undefined) throw new Error('no node');
+    const client = cluster.clientOf(node);
+    const store = client.store();
+    expect(await store.put('k', 1)).toMatchObject({ acks: 1 });
+    await node.freeze();
+    await expect(client.status()).rejects.toThrow('does not answer');
+    await expect(store.put('k', 2)).rejects.toMatchObject({ name: 'UnknownOutcomeError' });
+    await node.thaw();
+    await node.kill();
+    await expect(store.put('k', 3)).rejects.toMatchObject({ name: 'LatticeError' });
+    await node.start();
+    expect(await store.get('k')).not.toBeNull();
+    await expect(store.put('k', 4, { ifMatch: 'no such version' })).rejects.toMatchObject({ status: 412 });
+    await cluster.close();
+  });
+});
+
+describe('virtual time', () => {
+  it('tells whoever waits when the backend has failed', async () => {
+    const backend = new World({ seed: 1, ...WORLD_DEFAULTS });
+    const time = new VirtualTime(backend);
+    backend.after(5, () => {
+      throw new Error('broken');
+    });
+    const [waited, passed] = await Promise.allSettled([time.wait(1_000), time.pass()]);
+    expect(waited).toMatchObject({ status: 'rejected', reason: { message: 'broken' } });
+    expect(passed).toMatchObject({ status: 'fulfilled', value: { message: 'broken' } });
+    await expect(time.wait(1)).rejects.toThrow('broken');
+  });
+});

@@ -1,0 +1,75 @@
+/**
+ * Faults that use the node's own commands, as an operator does. `save-backup` runs `aethel backup`, and
+ * `restore-backup` later replaces the store with that backup. The built-in `restore` copies files instead, which the
+ * node cannot notice.
+ */
+import { kill, onEach, onTopOf, StepFault } from '../../chaos/plugin.ts';
+import type { Check, FaultKind, NodesSpec } from '../../chaos/plugin.ts';
+import type { OwnCluster } from './own-cluster.ts';
+import { whyNotOwn } from './own-cluster.ts';
+
+type OwnNode = OwnCluster['nodes'][number];
+
+/** The file lies in the state directory. A `wipe` spares files with this prefix. */
+const BACKUP_FILE = '.lab-backup.aethel';
+const STORE_CHECKSUM = 'cksum <store/data.mdb';
+
+export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
+  name: 'save-backup',
+  label: 'aethel backup',
+  needs: 'onState',
+  effect: 'none',
+  docs: {
+    does: 'Runs `aethel backup` at the node, which goes on serving.',
+    proof: 'The command has verified the backup.',
+  },
+  whyNot: whyNotOwn,
+  make: (spec, cluster) => onEach<OwnNode>(spec.nodes, cluster.nodes, createBackupStep),
+};
+
+export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
+  name: 'restore-backup',
+  label: 'old backup restored',
+  needs: 'onState',
+  effect: 'stopped',
+  destroysState: true,
+  docs: {
+    does: 'As `kill`, and `aethel restore --replace` goes back to the last `save-backup`.',
+    proof: 'The command has succeeded, and the checksum of the store has changed.',
+  },
+  whyNot: whyNotOwn,
+  make: (spec, cluster) =>
+    onEach<OwnNode>(spec.nodes, cluster.nodes, (node) =>
+      onTopOf(kill.make({ kind: kill.name, nodes: [node.name] }, cluster), {
+        name: 'restore-backup',
+        means: 'aethel restore --replace goes back to the last backup',
+        change: () => restoreStore(node),
+      }),
+    ),
+};
+
+function createBackupStep(node: OwnNode): StepFault {
+  const checks: Check[] = [];
+  return new StepFault({
+    name: 'save-backup',
+    means: `aethel backup at ${node.name}`,
+    inject: async () => {
+      await node.runCommand(['backup', getBackupPath(node)]);
+      checks.push({ claim: `${node.name} has a verified backup`, holds: true });
+    },
+    inForce: async () => checks,
+    lift: async () => undefined,
+    healed: async () => checks,
+  });
+}
+
+async function restoreStore(node: OwnNode): Promise<readonly Check[]> {
+  const before = await node.onState(STORE_CHECKSUM);
+  await node.runCommand(['restore', getBackupPath(node), '--replace']);
+  const after = await node.onState(STORE_CHECKSUM);
+  return [{ claim: `${node.name}: checksum of its store ${before} → ${after}`, holds: before !== after }];
+}
+
+function getBackupPath(node: OwnNode): string {
+  return `${node.stateDirectory}/${BACKUP_FILE}`;
+}

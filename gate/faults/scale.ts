@@ -1,0 +1,49 @@
+/** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
+import { z } from 'zod';
+import { NODES_MAX, StepFault } from '../../chaos/plugin.ts';
+import type { Check, FaultKind, SpecOf } from '../../chaos/plugin.ts';
+import { answers } from '../cluster/ask-node.ts';
+import type { OwnCluster } from './own-cluster.ts';
+import { whyNotOwn } from './own-cluster.ts';
+
+const fields = {
+  to: z.int().min(1).max(NODES_MAX).describe('the new number of nodes; the last ones start or stop'),
+};
+
+export const scale: FaultKind<SpecOf<typeof fields>, OwnCluster> = {
+  name: 'scale',
+  label: 'scaling',
+  fields,
+  effect: 'stopped',
+  affects: ({ to }, names) => names.slice(to),
+  docs: { does: 'New nodes start, or some nodes stop.', proof: 'As many nodes answer as there should be.' },
+  examples: ({ nodes }) => ({ 'one more': { to: nodes.length + 1 }, 'one fewer': { to: nodes.length - 1 } }),
+  whyNot: whyNotOwn,
+  make: (spec, cluster) => scaled(spec.to, cluster),
+};
+
+function scaled(to: number, cluster: OwnCluster): StepFault {
+  const from = cluster.nodes.length;
+  const leaving = cluster.nodes.slice(to);
+  const counted = async (wanted: number): Promise<readonly Check[]> => {
+    const running = await Promise.all(
+      cluster.nodes.map(async (node) => node.state === 'running' && (await answers(node.url))),
+    );
+    const count = running.filter(Boolean).length;
+    return [{ claim: `${count} nodes answer (${wanted} wanted)`, holds: count === wanted }];
+  };
+  return new StepFault({
+    name: 'scale',
+    means: `${to} nodes instead of ${from}: ${to > from ? 'new ones start' : 'the last ones stop'}`,
+    inject: async () => {
+      for (let count = from; count < to; count += 1) await cluster.grow();
+      for (const node of leaving) await node.stop();
+    },
+    inForce: () => counted(to),
+    lift: async () => {
+      for (let count = from; count < to; count += 1) await cluster.shrink();
+      for (const node of leaving) await node.start();
+    },
+    healed: () => counted(from),
+  });
+}

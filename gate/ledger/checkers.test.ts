@@ -1,0 +1,264 @@
+import { faultFacts } from '../../test/support/lab/fault-facts.ts';
+import { CheckerSet } from '../../chaos/core/checker.ts';
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
+import { split } from '../../chaos/core/grudges.ts';
+import { opsOf } from '../../chaos/core/history/call.ts';
+import { FAULT } from '../../chaos/core/history/events.ts';
+import type { Op } from '../../chaos/core/history/op.ts';
+import { LEDGER_CHECKERS } from './checkers.ts';
+import { layoutOf } from './layout.ts';
+import { completionOf, idOf, LEDGER, PAY } from './ops.ts';
+import type { Payment } from './ops.ts';
+
+type Line = Op | Payment;
+
+const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
+const EPOCH_MS = 1_800_000_000_000;
+const CUT = {
+  kind: 'partition',
+  grudges: split(NODES, [NODES.slice(0, 2), NODES.slice(2)]),
+  how: 'drop',
+} as const;
+
+/** It is sent 10 ms before it ends, and has its own entry. */
+function payment(at: number, site: string, more: Partial<Payment> = {}): Payment {
+  const transfer = { id: idOf(site, EPOCH_MS + at + 10_000, at), from: 'ana', to: 'bia', amount: 1 };
+  const times = { invokedAt: at - 10, endedAt: at, sentMs: EPOCH_MS + at - 10, finalMs: EPOCH_MS + at - 5 };
+  return { ...transfer, ...times, outcome: 'settled', entry: at, hash: `h${at}`, ...more };
+}
+
+const STEADY = ['north', 'south'].flatMap((site) =>
+  Array.from({ length: 20 }, (_, i) => payment(1_000 * (i + 1), site, { purpose: 'steady' })),
+);
+const [FIRST] = STEADY as [Payment];
+const later = (one: Payment, more: Partial<Payment> = {}): Payment => ({
+  ...one,
+  invokedAt: 25_000,
+  endedAt: 25_010,
+  sentMs: EPOCH_MS + 25_000,
+  purpose: undefined,
+  ...more,
+});
+const PAID = [
+  ...STEADY,
+  payment(21_000, 'north', { from: 'caio', outcome: 'no-funds' }),
+  payment(22_000, 'north', { id: idOf('north', EPOCH_MS, 1), outcome: 'expired' }),
+  payment(23_000, 'north', { amount: 10, purpose: 'whole-balance' }),
+];
+
+it('passes a sound history, and nothing without payments', () => {
+  expect(verdicts()).toEqual([]);
+  expect(new CheckerSet(LEDGER_CHECKERS, NODES).verdicts().map(({ verdict }) => verdict)).toEqual(
+    Array(5).fill('unknown'),
+  );
+});
+
+it.each<[string, string, Line]>([
+  ['a negative share', 'no-overdraft', balances('north-1', [['ana', 1_000, -1]])],
+  ['a second settlement of an id', 'one-outcome', later(FIRST, { entry: 77 })],
+  ['a rejection of what was settled', 'one-outcome', later(FIRST, { outcome: 'expired' })],
+  [
+    'a refusal of the content that was settled',
+    'one-outcome',
+    later(FIRST, { outcome: 'id-reused', entry: undefined }),
+  ],
+  ['money from nowhere', 'money-kept', balances('north-1', [['ana', 1_001, 0]])],
+  ['a settled transfer that is not on record', 'money-kept', payment(24_000, 'south')],
+  [
+    'an audit that fails',
+    'money-kept',
+    { ...LEDGER.audit.op({ problem: 'entry 3 is missing' }), time: 31_000 },
+  ],
+  [
+    'a transfer that stays pending',
+    'payments-go-on',
+    payment(24_000, 'south', { outcome: 'pending', entry: undefined }),
+  ],
+])('finds %s', (_what, checker, line) => {
+  expect(verdicts({ extra: [line] })).toEqual([`${checker} fail`]);
+});
+
+it.each<[string, string, Partial<Payment>]>([
+  ['two final entries with one number', 'money-kept', { entry: 1_000 }],
+  ['a settlement after the deadline', 'in-time', { id: idOf('south', EPOCH_MS, 2) }],
+  ['an expiry before the deadline', 'in-time', { outcome: 'expired' }],
+  ['a receipt from before the request', 'in-time', { finalMs: EPOCH_MS }],
+  ['the rejection of a payer who had the money at that site', 'payments-go-on', { outcome: 'no-funds' }],
+  ['a refused whole balance', 'payments-go-on', { outcome: 'no-funds', purpose: 'whole-balance' }],
+])('finds %s', (_what, checker, more) => {
+  expect(verdicts({ paid: [...PAID, payment(24_000, 'south', more)] })).toEqual([`${checker} fail`]);
+});
+
+describe('a payment that is confirmed after its deadline, with a receipt from before it', () => {
+  const late = payment(24_000, 'south', { id: idOf('south', EPOCH_MS + 25_000, 3), endedAt: 28_000 });
+
+  it('passes if it was in doubt', () => {
+    expect(verdicts({ paid: [...PAID, late, payment(27_000, 'south')] })).toEqual([]);
+  });
+
+  it('fails if the site has first decided a payment that was sent after that deadline', () => {
+    const backdated = { ...late, entry: 28_000 };
+    expect(verdicts({ paid: [...PAID, backdated, payment(27_000, 'south')] })).toEqual(['in-time fail']);
+  });
+});
+
+it('finds last balances that the record does not explain, and a record that nobody has sent', () => {
+  const wrong = balances('north-1', [['ana', 1_000, 0]], true);
+  expect(verdicts({ extra: [wrong] })).toEqual(['money-kept fail']);
+  const invented = {
+    id: idOf('north', EPOCH_MS, 9),
+    from: 'ana',
+    to: 'bia',
+    amount: 1,
+    outcome: 'expired',
+    sequence: 1,
+  };
+  expect(verdicts({ extra: [{ ...LEDGER.recorded.op([invented]), time: 30_000 }] })).toEqual([
+    'money-kept fail',
+  ]);
+});
+
+it('finds an overdraft that no report shows, unless a credit without an outcome may have covered it', () => {
+  const paid = [
+    ...PAID,
+    payment(24_000, 'south', { from: 'caio' }),
+    payment(25_000, 'south', { to: 'caio' }),
+  ];
+  const credit = payment(23_500, 'south', { to: 'caio', outcome: 'archived', entry: undefined });
+  expect([verdicts({ paid }), verdicts({ paid, extra: [credit] })]).toEqual([['no-overdraft fail'], []]);
+});
+
+describe('a site that settles nothing from 2 s to 8 s', () => {
+  const paid = PAID.filter(
+    ({ id, endedAt }) => id.startsWith('south') || endedAt <= 2_000 || endedAt >= 8_000,
+  );
+  const killed = (...names: string[]): readonly Op[] =>
+    names.map((name) => ({ ...LEDGER.process.op({ name, state: 'killed' }), time: 2_000 }));
+
+  it.each<[string, FaultSpec, readonly Op[]]>([
+    ['a cut between the sites', CUT, []],
+    ['the death of one witness', { kind: 'kill', nodes: ['node1'] }, []],
+    [
+      'the deaths of two nodes that are not both its witnesses',
+      { kind: 'kill', nodes: ['node1', 'node3'] },
+      [],
+    ],
+    ['the death of one process', CUT, killed('north-1')],
+  ])('is not excused by %s', (_what, fault, extra) => {
+    expect(verdicts({ paid, fault, extra })).toEqual(['payments-go-on fail']);
+  });
+
+  it.each<[string, FaultSpec, readonly Op[]]>([
+    ['the deaths of two witnesses', { kind: 'kill', nodes: ['node1', 'node2'] }, []],
+    ['the deaths of both processes', CUT, killed('north-1', 'north-2')],
+    ['a cut around its only process', { ...CUT, grudges: split(NODES, [NODES.slice(1)]) }, killed('north-2')],
+  ])('is excused by %s', (_what, fault, extra) => {
+    expect(verdicts({ paid, fault, extra })).toEqual([]);
+  });
+
+  it.each([
+    ['wipe', []],
+    ['kill', ['payments-go-on fail']],
+  ])(
+    'is excused after a %s of a second witness only if that witness has lost its votes',
+    (kind, expected) => {
+      const facts = faultFacts({ kind, nodes: ['node2'] });
+      const extra = (['begun', 'complete', 'lifting', 'lifted', 'gone'] as const).map((phase) => ({
+        ...FAULT.op({ id: 1, phase, ...facts }),
+        time: 100,
+      }));
+      expect(verdicts({ paid, fault: { kind: 'kill', nodes: ['node1'] }, extra })).toEqual(expected);
+    },
+  );
+
+  it('is excused only by payers that have waited for all but three seconds of that time', () => {
+    expect(verdicts({ paid, payEveryMs: 2_900 })).toEqual(['payments-go-on fail']);
+    expect(verdicts({ paid, payEveryMs: 3_100 })).toEqual([]);
+  });
+});
+
+function balances(
+  process: string,
+  accounts: readonly (readonly [string, number, number])[],
+  isFinal?: true,
+): Op {
+  return {
+    ...LEDGER.balances.op({ process, status: 'serving', accounts, isConsistent: true, isFinal }),
+    time: 30_000,
+  };
+}
+
+/** All that is `paid` is on record and in the last balances. The fault lasts from 2 s to 8 s. */
+function verdicts({
+  paid = PAID,
+  fault = CUT,
+  extra = [],
+  payEveryMs = 1_000,
+}: { paid?: readonly Payment[]; fault?: FaultSpec; extra?: readonly Line[]; payEveryMs?: number } = {}) {
+  const issued = Object.entries({ ana: 1_000, bia: 0, caio: 0 });
+  const last = new Map(issued);
+  for (const { from, to, amount } of paid.filter(({ outcome }) => outcome === 'settled'))
+    last.set(from, (last.get(from) ?? 0) - amount).set(to, (last.get(to) ?? 0) + amount);
+  const phases = Object.entries({
+    begun: 2_000,
+    complete: 2_000,
+    lifting: 8_000,
+    lifted: 8_000,
+    gone: 8_000,
+  }) as ['begun', number][];
+  const lines: readonly Line[] = [
+    { ...LEDGER.genesis.op({ issued, nodes: NODES, payEveryMs }), time: 0 },
+    ...phases.map(([phase, time]) => ({ ...FAULT.op({ id: 0, phase, ...faultFacts(fault) }), time })),
+    ...paid,
+    later(FIRST),
+    later(FIRST, { amount: 2, outcome: 'id-reused', entry: undefined }),
+    ...layoutOf(NODES).processes.map(({ name }) =>
+      balances(
+        name,
+        Array.from(last, ([account, amount]) => [account, amount, 0] as const),
+        true,
+      ),
+    ),
+    {
+      ...LEDGER.recorded.op(
+        paid.map(({ id, from, to, amount, outcome, entry = 0 }) => ({
+          id,
+          from,
+          to,
+          amount,
+          outcome,
+          sequence: entry,
+        })),
+      ),
+      time: 30_000,
+    },
+    { ...LEDGER.audit.op({ problem: null }), time: 30_000 },
+    ...extra,
+  ];
+  const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);
+  for (const op of lines.flatMap((one) => ('process' in one ? one : opsOfPayment(one)))) checkers.add(op);
+  return checkers
+    .verdicts()
+    .flatMap(({ checker, verdict }) => (verdict === 'pass' ? [] : `${checker} ${verdict}`));
+}
+
+function opsOfPayment({
+  invokedAt,
+  endedAt,
+  outcome,
+  entry,
+  hash,
+  finalMs,
+  ...input
+}: Payment): readonly Op[] {
+  const call = {
+    process: 0,
+    f: PAY.f,
+    node: '',
+    input,
+    output: { outcome, entry, hash, finalMs },
+    invokedAt,
+    endedAt,
+  };
+  return opsOf({ ...call, outcome: completionOf(outcome) });
+}

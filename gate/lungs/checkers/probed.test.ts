@@ -1,0 +1,29 @@
+import { judge } from '../../../test/support/lab/judge.ts';
+import { PROBED } from './probed.ts';
+import { OBSERVED } from '../../observations.ts';
+
+describe.each(PROBED)('$name', (checker) => {
+  const probe = (found: string | null, isControl = false) => ({
+    ...OBSERVED.probe.op({ check: checker.name, what: 'a request', wanted: ['401'], found, isControl }, 'b'),
+    time: 5,
+  });
+
+  it('passes if every probe got a right answer', () => {
+    expect(judge(checker, [probe('401'), probe('401', true)]).verdict).toBe('pass');
+  });
+
+  it('fails on one wrong answer, whatever the control says', () => {
+    expect(judge(checker, [probe('401'), probe('200'), probe('500', true)])).toMatchObject({
+      verdict: 'fail',
+      violations: [{ text: 'b, a request: 200 instead of 401', at: 5, node: 'b' }],
+    });
+  });
+
+  it.each([
+    ['a probe got no answer', [probe('401'), probe(null)]],
+    ['the control did not work', [probe('401'), probe('500', true)]],
+    ['there are only controls', [probe('401', true)]],
+  ])('is open if %s', (_, lines) => {
+    expect(judge(checker, lines).verdict).toBe('unknown');
+  });
+});

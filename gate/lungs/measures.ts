@@ -1,0 +1,107 @@
+/**
+ * What is measured of a single fault, while it is in force and when it is lifted. Faults that overlap others are not
+ * measured, because their times would mean nothing. Checkers compare the times with their budgets.
+ */
+import { isCut } from '../../chaos/plugin.ts';
+import type { FaultSpec } from '../../chaos/plugin.ts';
+import { BUDGETS_MS, modeAfterCut } from '../budgets.ts';
+import { lungsOf } from '../cluster/lungs.ts';
+import { until } from '../steps.ts';
+import { longestUnseen } from '../store/unique-facts.ts';
+import type { Fact } from '../store/unique-facts.ts';
+import type { Context } from '../context.ts';
+
+/** Times on the history's clock. */
+export interface FaultInForce {
+  readonly id: number;
+  readonly spec: FaultSpec;
+  /** in force somewhere */
+  readonly begunAt: number;
+  /** in force everywhere */
+  readonly completeAt: number;
+  /** a kill: all others count the node as gone; null: not asked */
+  readonly noticedAt: number | null;
+}
+
+const NOTICE_LIMIT_MS = 30_000;
+
+/** Resolves when all others count a killed node as gone. @returns null unless the fault kills exactly one node */
+export async function untilNoticed(context: Context, spec: FaultSpec): Promise<number | null> {
+  const [victim, ...more] = spec.kind === 'kill' ? (spec.nodes ?? []) : [];
+  if (victim === undefined || more.length > 0) return null;
+  const others = context.members.filter(({ node }) => node.name !== victim);
+  return until(context, `all other nodes to notice the end of ${victim}`, NOTICE_LIMIT_MS, () =>
+    others.every(
+      ({ node }) => (context.observer.latest(node.name)?.p2pAlive ?? others.length) < others.length,
+    ),
+  );
+}
+
+export function measureInForce(context: Context, fault: FaultInForce): void {
+  const { spec, begunAt: from, noticedAt, id: round } = fault;
+  if (noticedAt !== null)
+    context.measured({
+      what: 'killed → noticed by all other nodes',
+      from,
+      ms: noticedAt - from,
+      budgetMs: BUDGETS_MS.noticed,
+      round,
+    });
+  const { grudges } = spec;
+  if (grudges === undefined || lungsOf(spec) === 'http') return;
+  const [mode, budgetMs] =
+    lungsOf(spec) === 'p2p' ? (['HTTP', BUDGETS_MS.failover] as const) : (['NONE', null] as const);
+  const names = context.members.map(({ node }) => node.name);
+  const isAlone = (node: string): boolean =>
+    names.every((other) => other === node || isCut(grudges, node, other));
+  for (const node of names.filter(isAlone)) {
+    const at = context.reachability.reportedAt(node, mode, from);
+    context.measured({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
+    if (mode === 'HTTP') measureFirstOverHttp(context, fault, node);
+  }
+}
+
+/** Measures only writes made after the cut was complete, because only HTTP can have carried them. */
+function measureFirstOverHttp(
+  context: Context,
+  { completeAt, begunAt: from, id: round }: FaultInForce,
+  node: string,
+): void {
+  const crossing = context.facts.facts.filter(({ invokedAt }) => invokedAt > completeAt);
+  const outgoing = crossing.filter((fact) => fact.node === node).flatMap(arrivals);
+  const incoming = crossing.flatMap((fact) => fact.seenAt.get(node) ?? []);
+  const record = (what: string, times: readonly number[]): void =>
+    context.measured({ what, from, ms: Math.min(...times) - from, budgetMs: null, round });
+  record('P2P cut → first write over HTTP, outgoing', outgoing);
+  record('P2P cut → first write over HTTP, incoming', incoming);
+}
+
+function arrivals({ seenAt }: Fact): readonly number[] {
+  return [...seenAt.values()];
+}
+
+export function measureLifted(
+  context: Context,
+  { spec, begunAt: from, id: round }: FaultInForce,
+  liftedAt: number,
+): void {
+  const { facts, history, members } = context;
+  if (spec.kind === 'kill')
+    context.measured({
+      what: 'restarted → accepts requests',
+      from: liftedAt,
+      ms: history.now() - liftedAt,
+      budgetMs: null,
+      round,
+    });
+  // While every pair has one lung left, a write stays invisible no longer than the failover takes.
+  if (spec.kind !== 'partition' || lungsOf(spec) === 'both') return;
+  const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
+  const names = members.map(({ node }) => node.name);
+  context.measured({
+    what: 'longest time until a new write was visible',
+    ...(longestUnseen(during, names, history.now()) ?? { from, ms: 0 }),
+    budgetMs: BUDGETS_MS.unseen,
+    round,
+  });
+}

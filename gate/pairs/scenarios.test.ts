@@ -1,0 +1,132 @@
+import fc from 'fast-check';
+import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
+import { endOf, roundsOf } from '../../chaos/core/nemesis/schedule.ts';
+import type { FaultStep, Step } from '../../chaos/core/nemesis/schedule.ts';
+import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
+import { layoutOf } from '../ledger/layout.ts';
+import { LATTICE_SCHEMA } from '../schema.ts';
+import { ALL_PAIRS, pairsSample } from './scenarios.ts';
+
+const LAYOUT = LATTICE_SCHEMA.layout(null);
+const SEEDS = fc.nat();
+/** The kind of fault by which each of the eight can be recognised. */
+const KINDS = [
+  'corrupt',
+  'wipe',
+  'restore-backup',
+  'revocation',
+  'new-key',
+  'clock',
+  'disk-full',
+  'power-loss',
+];
+const LOSSES = ['corrupt', 'wipe', 'restore-backup'];
+
+describe('all pairs', () => {
+  it('has each ordered pair of two different faults once', () => {
+    const expected = KINDS.flatMap((a) => KINDS.filter((b) => b !== a).map((b) => `${a} ${b}`));
+    fc.assert(
+      fc.property(SEEDS, (seed) => {
+        const found = planAllRounds(seed).map((round) => listFaults(round).join(' '));
+        expect(found.toSorted()).toEqual(expected.toSorted());
+      }),
+      { numRuns: 10 },
+    );
+  });
+
+  it('lets the victim of each fault meet a stale neighbour, and nobody else', () => {
+    fc.assert(
+      fc.property(SEEDS, fc.constantFrom(...ALL_PAIRS), (seed, scenario) => {
+        const [round = []] = planRounds(scenario, seed).filter((steps) => findFault(steps, 'kill'));
+        const outage = findFault(round, 'kill');
+        const cut = findFault(round, 'partition');
+        const lastFault = listFaultSteps(round).at(-1);
+        if (outage === undefined || cut === undefined || lastFault === undefined)
+          throw new Error('no such round');
+
+        expect(cut.spec.isolated).toHaveLength(2);
+        expect(cut.spec.isolated).toEqual(expect.arrayContaining([...(outage.spec.nodes ?? [])]));
+        expect(cut.at).toBeLessThan(lastFault.at);
+        expect(endOf(lastFault)).toBeLessThan(endOf(outage));
+        expect(endOf(outage)).toBeLessThan(endOf(cut));
+      }),
+    );
+  });
+
+  it('lets the victim of each fault leave a minority, whose other node is already cut off from it', () => {
+    fc.assert(
+      fc.property(SEEDS, fc.constantFrom(...ALL_PAIRS), (seed, scenario) => {
+        const [round = []] = planRounds(scenario, seed);
+        const [minority, meeting] = round
+          .filter((step) => step.do === 'fault')
+          .filter(({ spec }) => spec.kind === 'partition');
+        const lastFault = listFaultSteps(round).at(-1);
+        if (minority === undefined || meeting === undefined || lastFault === undefined)
+          throw new Error('no such round');
+
+        const { shared } = layoutOf(LAYOUT.nodes);
+        expect([minority.spec.isolated?.[1], meeting.spec.isolated]).toEqual([shared, [shared]]);
+        expect(meeting.at).toBeLessThan(lastFault.at);
+        expect(endOf(lastFault)).toBeLessThan(endOf(minority));
+        expect(endOf(minority)).toBeLessThan(endOf(meeting));
+      }),
+    );
+  });
+
+  it('never takes the records of two witnesses of one site', () => {
+    const sites = Object.values(layoutOf(LAYOUT.nodes).witnesses);
+    fc.assert(
+      fc.property(SEEDS, (seed) => {
+        for (const round of planAllRounds(seed)) {
+          const losses = listFaultSteps(round).filter(({ spec }) => LOSSES.includes(spec.kind));
+          const victims = losses.flatMap(({ spec }) => spec.nodes ?? []);
+          for (const witnesses of sites)
+            expect(witnesses.filter((node) => victims.includes(node)).length).toBeLessThanOrEqual(1);
+        }
+      }),
+      { numRuns: 10 },
+    );
+  });
+});
+
+describe('the sample of pairs', () => {
+  it('has every fault once', () => {
+    fc.assert(
+      fc.property(SEEDS, (seed) => {
+        expect(planRounds(pairsSample, seed).flatMap(listFaults).toSorted()).toEqual(KINDS.toSorted());
+      }),
+    );
+  });
+
+  it('has every fault that the cluster supports, and no other', () => {
+    const missing = ['clock', 'disk-full', 'power-loss'];
+    const rounds = planRounds(pairsSample, 1, ({ kind }) => (missing.includes(kind) ? 'no' : null));
+    expect(new Set(rounds.flatMap(listFaults))).toEqual(
+      new Set(KINDS.filter((kind) => !missing.includes(kind))),
+    );
+  });
+});
+
+function planRounds(scenario: Scenario, seed: number, supports = (_spec: FaultSpec): string | null => null) {
+  return roundsOf(scenario.schedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, supports }));
+}
+
+function planAllRounds(seed: number): readonly (readonly Step[])[] {
+  return ALL_PAIRS.flatMap((scenario) => planRounds(scenario, seed));
+}
+
+function listFaultSteps(round: readonly Step[]): readonly FaultStep[] {
+  return round.filter((step) => step.do === 'fault').filter(({ spec }) => KINDS.includes(spec.kind));
+}
+
+/** A wipe at the moment of a power loss is a part of that fault. */
+function listFaults(round: readonly Step[]): readonly string[] {
+  const powerLossAt = findFault(round, 'power-loss')?.at;
+  return listFaultSteps(round)
+    .filter(({ spec, at }) => spec.kind !== 'wipe' || at !== powerLossAt)
+    .map(({ spec }) => spec.kind);
+}
+
+function findFault(round: readonly Step[], kind: string): FaultStep | undefined {
+  return round.filter((step) => step.do === 'fault').find(({ spec }) => spec.kind === kind);
+}

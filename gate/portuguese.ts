@@ -1,0 +1,200 @@
+/** The Portuguese of the lattice's promises, claims and scenarios, for its reports. */
+import type { Translations } from '../chaos/plugin.ts';
+
+export const TRANSLATIONS: Translations = {
+  // promises, and what the gate does not cover
+  'acknowledged writes survive': 'escritas confirmadas sobrevivem',
+  'the nodes converge': 'os nós convergem',
+  'the mode is honest': 'o modo é honesto',
+  'one lung is enough': 'um pulmão basta',
+  'no conflict is swallowed': 'nenhum conflito é ocultado',
+  'only members take part': 'só membros participam',
+  'bad input changes nothing': 'entrada inválida nada altera',
+  'a root means something': 'a raiz tem significado',
+  'stored data stays': 'os dados guardados ficam',
+  'traffic and reads are private': 'tráfego e leituras são privados',
+  'only one member lies': 'só um membro mente',
+  'no upgrade, full memory, restore into an empty node, start on a full disk, or copy older than a tombstone purge':
+    'sem atualização, memória cheia, restauração em um nó vazio, início com o disco cheio, ' +
+    'nem cópia anterior a um expurgo de tombstones',
+  'client certificates, and the refusal of clients without TLS, are not checked':
+    'certificados de cliente e a recusa de clientes sem TLS não são verificados',
+
+  // faults
+  'aethel backup': 'cópia com aethel backup',
+  'old backup restored': 'backup antigo restaurado',
+  'extra member admitted': 'membro extra admitido',
+
+  // claims
+  'every running node accepts reads and writes': 'todo nó ativo aceita leituras e escritas',
+  'bad input gets a 4xx problem and changes nothing':
+    'uma entrada inválida recebe um problema 4xx e não altera nada',
+  'a node writes all of a batch or nothing': 'um nó grava todo o lote ou nada',
+  'a node accepts a conditional write exactly if its condition holds there':
+    'um nó aceita uma escrita condicional se, e somente se, a condição vale nele',
+  'a deleted value stays deleted': 'um valor excluído continua excluído',
+  'a value expires after its time-to-live, and not before':
+    'um valor expira depois de seu tempo de vida, e não antes',
+  'a listing has the keys of its range in order, as reads show them':
+    'uma listagem tem as chaves de seu intervalo em ordem, como as leituras as mostram',
+  'nodes show only what clients have written': 'os nós só mostram o que os clientes escreveram',
+  'every proof verifies offline, and proves the answer':
+    'toda prova é verificável offline e prova a resposta',
+  'a watch has every change of its node': 'um watch recebe toda alteração de seu nó',
+  'a write with w= is acknowledged only when that many members have it':
+    'uma escrita com w= só é confirmada quando esse número de membros a tem',
+  'no time is far beyond its budget': 'nenhum tempo excede muito a sua meta',
+  'writes reach every node that either lung connects':
+    'as escritas chegam a todo nó que algum pulmão conecta',
+  'concurrent writes to a key are both kept, with the same winner everywhere, and reported':
+    'escritas simultâneas são preservadas e informadas, com a mesma vencedora em todo nó',
+  'all nodes end with one root and the same values':
+    'todos os nós terminam com uma só raiz e os mesmos valores',
+  "every node's root matches its entries": 'a raiz de cada nó corresponde a seus registros',
+  'exactly the callers with the right may write and operate': 'só quem tem o direito pode escrever e operar',
+  'exactly the callers with the right may read': 'só quem tem o direito pode ler',
+  'a revoked member neither gets nor spreads new records':
+    'um membro revogado não recebe nem espalha registros novos',
+  'the operator revokes a member and a token: neither gets or spreads a new record':
+    'o operador revoga um membro e um token: nenhum deles recebe nem espalha registros novos',
+  'makes a backup and rolls the cluster back to it: every key is as it was':
+    'faz um backup e reverte o cluster para ele: cada chave volta a ser como era',
+  'a rollback brings back the values and expiry times of the backup':
+    'uma reversão traz de volta os valores e os prazos de validade do backup',
+  'draws 80 clusters, each with a minute of random faults: all keep their promises':
+    'sorteia 80 clusters, cada um com um minuto de falhas aleatórias: todos cumprem as promessas',
+  'simulated clusters keep their promises under random faults':
+    'clusters simulados cumprem as promessas sob falhas aleatórias',
+  'a removed cluster key stays refused on both lungs':
+    'uma chave de cluster removida continua recusada nos dois pulmões',
+  'after a recovery, every pair of nodes communicates on each lung':
+    'depois de uma recuperação, cada par de nós se comunica pelos dois pulmões',
+  'after a recovery, a write with w=all succeeds on every node':
+    'depois de uma recuperação, uma escrita com w=all tem sucesso em todo nó',
+  'after a recovery, every node is ready, and its local health is normal':
+    'depois de uma recuperação, todo nó está pronto, e sua saúde local é normal',
+  'after a recovery, no node keeps more connections than its pools allow':
+    'depois de uma recuperação, nenhum nó mantém mais conexões do que seus pools permitem',
+  'member revoked': 'membro revogado',
+  'non-members are rejected': 'quem não é membro é recusado',
+  'sync_mode names the lung that carries data': 'sync_mode indica o pulmão que transporta os dados',
+  'no write fails': 'nenhuma escrita falha',
+  'writes leave a node on the port that its sync_mode names':
+    'as escritas saem do nó pela porta que seu sync_mode indica',
+  'a newcomer is not ready, and denies no key, before it has the data':
+    'um nó novo não fica pronto, nem nega chaves, antes de ter os dados',
+  'no forged record is merged': 'nenhum registro forjado é aceito',
+  'traffic between members shows no key, value, root or node id':
+    'o tráfego entre membros não revela chave, valor, raiz nem id de nó',
+  'a node with a full disk refuses writes': 'um nó com o disco cheio recusa escritas',
+  'a restored node replaces no write that it has forgotten':
+    'um nó restaurado não substitui escritas que esqueceu',
+  'a node whose P2P fails to start says so, and serves': 'um nó cujo P2P não inicia informa isso, e atende',
+  'no balance of the ledger is ever below zero': 'nenhum saldo do livro-razão fica abaixo de zero',
+  'a transfer id has one outcome, at every process and time':
+    'um id de transferência tem um só resultado, em qualquer processo e momento',
+  'the ledger has each settled transfer exactly once, and no other money':
+    'o livro-razão tem cada transferência liquidada exatamente uma vez, e nenhum outro dinheiro',
+  'no payment is accepted after its deadline, and none expires before it':
+    'nenhum pagamento é aceito após seu prazo, e nenhum expira antes dele',
+  'a site settles payments while one of its processes reaches a quorum, and none stays pending':
+    'um site liquida pagamentos enquanto um de seus processos alcança um quórum, e nenhum fica pendente',
+
+  // scenarios
+  'keeps the machine at a load of forty for a minute: all nodes converge afterwards':
+    'mantém a máquina com carga de quarenta por um minuto: depois, todos os nós convergem',
+  'moves the clock of one node two minutes ahead: the node gains no priority and loses no write':
+    'adianta em dois minutos o relógio de um nó: ele não ganha prioridade nem perde escritas',
+  'puts 80 ms and 1 % loss between all nodes, and cuts one off: no write fails or is lost':
+    'põe 80 ms e 1 % de perda entre todos os nós e isola um: nenhuma escrita falha ou se perde',
+  'kills all nodes and restarts them at once: they reconnect without overloading each other':
+    'derruba todos os nós e os reinicia juntos: eles se reconectam sem se sobrecarregar',
+  'fills the disk of one node: it keeps every write that it acknowledged, and recovers':
+    'enche o disco de um nó: ele mantém toda escrita que confirmou e se recupera',
+  'takes name resolution from one node: existing connections keep working':
+    'tira de um nó a resolução de nomes: as conexões existentes continuam',
+  'forces lungs, then cuts the last lung of a node: each reports its mode, and writes use it':
+    'força pulmões e corta o último de um nó: cada um informa seu modo, e as escritas o usam',
+  'splits the cluster, then isolates a node: it reports NONE, all take writes, conflicts are kept':
+    'divide o cluster, depois isola um nó: ele informa NONE, todos aceitam escritas, conflitos são mantidos',
+  'tries both lungs without the cluster key, then a member forges records: all is refused':
+    'tenta os dois pulmões sem a chave do cluster, depois um membro forja registros: tudo é recusado',
+  'one more member joins and lies in many ways: nothing is lost, and the others agree and serve':
+    'mais um membro entra e mente de vários modos: nada se perde, e os demais concordam e atendem',
+  'drops a fifth of all packets of two nodes, and delays those of a third: every write still arrives':
+    'descarta um quinto dos pacotes de dois nós e atrasa os de um terceiro: todas as escritas ainda chegam',
+  'adds a node and removes it again: the newcomer gets the data, and nothing is lost':
+    'adiciona um nó e o remove: o recém-chegado recebe os dados, e nada se perde',
+  'flips a bit in the store of a node: it serves nothing false, and the others keep the data':
+    'inverte um bit no armazenamento de um nó: ele não serve nada falso, e os outros mantêm os dados',
+  'restores a node from an old copy, and wipes two: w=majority holds, and newcomers wait for the data':
+    'restaura um nó de uma cópia antiga e apaga dois: w=majority vale, e os novos esperam pelos dados',
+  'restarts node by node while clients write: the others serve, and nothing is lost':
+    'reinicia nó por nó durante escritas: os outros atendem, e nada se perde',
+  'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost':
+    'inicia outra imagem (--var from=IMAGE) e atualiza nó por nó durante escritas: nada se perde',
+  'changes the cluster key while clients write: no write fails, and nothing is lost':
+    'troca a chave do cluster durante escritas: nenhuma escrita falha, e nada se perde',
+  'kills a node, then one that is cut off: the others continue, and no write is lost':
+    'derruba um nó, depois um que está isolado: os outros continuam, e nenhuma escrita se perde',
+  'cuts P2P of one node: HTTP takes over in both directions, P2P comes back, and nothing is lost':
+    'corta o P2P de um nó: o HTTP assume nos dois sentidos, o P2P volta, e nada se perde',
+  'injects random faults, chosen by the seed, for --duration, with all workloads at once':
+    'injeta falhas aleatórias, definidas pela semente, por --duration, com todas as cargas juntas',
+  'cuts P2P everywhere, one way, by resets, across a restart and in bursts, then HTTP: the other lung carries':
+    'corta o P2P em todos, em um sentido, por resets, durante um reinício e em rajadas, depois o HTTP: o outro assume',
+  'takes the P2P port of a starting node: it logs that, serves over HTTP both ways, then gets P2P':
+    'ocupa a porta P2P de um nó que inicia: ele registra isso, atende por HTTP nos dois sentidos, depois usa o P2P',
+  'joins two halves by one node, forms a ring, then cuts P2P between halves: writes reach all nodes during the cuts':
+    'liga duas metades por um nó, forma um anel e corta o P2P entre metades: as escritas chegam a todos nos cortes',
+  'cuts the power of all nodes while clients write: every acknowledged write survives':
+    'corta a energia de todos os nós durante escritas: toda escrita confirmada sobrevive',
+  'stops all nodes, kills all but one, freezes one, then restarts two: the rest serve, and nothing is lost':
+    'para todos os nós, derruba todos menos um, congela um, depois reinicia dois: os demais atendem, nada se perde',
+  'payers overspend and repeat ids under a sample of the single failures: both sites go on paying':
+    'pagadores gastam além do saldo e repetem ids sob uma amostra das falhas isoladas: os dois sites seguem pagando',
+  'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay':
+    'cada falha isolada de um nó, de um pulmão, de um processo ou do enlace entre os sites: os dois seguem pagando',
+  'a sample of the pairs of faults that change state, while payments run: every promise holds':
+    'uma amostra dos pares de falhas que alteram o estado, durante pagamentos: todas as promessas se mantêm',
+  'each other fault that changes state, and then the one in the name, while payments run':
+    'cada uma das outras falhas que alteram o estado, seguida da que está no nome, durante pagamentos',
+  'the same payers under a cut, and a power loss of all nodes':
+    'os mesmos pagadores sob um corte e uma queda de energia em todos os nós',
+  "injects random faults for --duration, under the ledger's payers":
+    'injeta falhas aleatórias por --duration, com os pagadores do livro-razão',
+  'nodes sleep and crash at each of their failpoints: nothing is lost':
+    'os nós pausam e caem em cada um de seus failpoints: nada se perde',
+  'with small limits, isolates a node, stops one, and wipes one: w= holds, and nothing is lost':
+    'com limites pequenos, isola um nó, para outro e apaga outro: w= vale, e nada se perde',
+
+  // the timeline
+  behind: 'atraso',
+  'up to date': 'em dia',
+  'over 0.25 s behind': 'mais de 0,25 s de atraso',
+  'over 1 s behind': 'mais de 1 s de atraso',
+  'equal roots': 'raízes iguais',
+  'A node is behind while it lacks a write that another node has acknowledged.':
+    'Um nó está atrasado enquanto lhe falta uma escrita que outro nó confirmou.',
+  'does not answer': 'não responde',
+  'P2P cut': 'P2P cortado',
+  'HTTP cut': 'HTTP cortado',
+  'both lungs cut': 'dois pulmões cortados',
+  failpoints: 'pontos de falha',
+  'P2P port taken': 'porta P2P ocupada',
+  '{mode} forced': '{mode} forçado',
+  'automatic again': 'automático de novo',
+  'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.':
+    'Sem --strict-timing, nós reais reprovam acima do triplo da meta. A espera por um processador não conta.',
+
+  // measured times
+  '{node} cut off → sync_mode {mode}': '{node} isolado → sync_mode {mode}',
+  'P2P cut → first write over HTTP, outgoing': 'P2P cortado → primeira escrita por HTTP, de saída',
+  'P2P cut → first write over HTTP, incoming': 'P2P cortado → primeira escrita por HTTP, de entrada',
+  'longest time until a new write was visible': 'maior tempo até uma escrita nova ficar visível',
+  'healed → all on P2P, new writes everywhere': 'falha desfeita → todos em P2P, novas escritas em todos',
+  'killed → noticed by all other nodes': 'derrubado → percebido por todos os outros nós',
+  'restarted → accepts requests': 'reiniciado → aceita requisições',
+  'longest pause at {site}: {failure}': 'maior pausa em {site}: {failure}',
+  'a node': 'um nó',
+};

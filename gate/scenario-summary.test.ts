@@ -1,0 +1,91 @@
+import { FAULT, LAB } from '../chaos/plugin.ts';
+import type { Effect, FaultSpec, Op } from '../chaos/plugin.ts';
+import { OBSERVED } from './observations.ts';
+import { LatticeSummarizer } from './scenario-summary.ts';
+
+const NODES = ['node1', 'node2', 'node3'];
+const GRUDGES = { node1: ['node2', 'node3'], node2: ['node1'], node3: ['node1'] };
+const P2P_CUT: FaultSpec = { kind: 'partition', grudges: GRUDGES, ports: ['p2p'] };
+const HTTP_CUT: FaultSpec = { ...P2P_CUT, ports: ['http'] };
+
+it('states the times from the cut to the flip, and from the heal to the return and to equal roots', () => {
+  const ops = [
+    ...createFault(P2P_CUT, 1_000, 4_000),
+    createStatus('HTTP', 2_200),
+    createStatus('P2P', 4_500),
+  ];
+  expect(summarize([...ops, createEqualRoots(4_600)])).toEqual({
+    text: 'sync_mode P2P → HTTP in 1.2 s, back in 0.5 s; Merkle roots equal after 0.6 s',
+    isAsExpected: true,
+  });
+});
+
+it('says so if the time of a flip includes a restart of the node', () => {
+  const fault = createFault({ kind: 'p2p-port-taken', nodes: ['node1'] }, 1_000, 6_000, 'restarted');
+  const ops = [...fault, createStatus('HTTP', 4_000), createStatus('P2P', 7_000)];
+  expect(summarize(ops).text).toMatch(/^sync_mode P2P → HTTP in 3\.0 s \(with a restart\), back in 1\.0 s;/);
+});
+
+it('says so if the fault leaves P2P alone', () => {
+  expect(summarize([...createFault(HTTP_CUT, 1_000, 4_000), createEqualRoots(4_050)])).toEqual({
+    text: 'sync_mode not expected to flip; Merkle roots equal after 50 ms',
+    isAsExpected: true,
+  });
+});
+
+it('gives no time if the cut ended before the node had to react', () => {
+  expect(summarize([...createFault(P2P_CUT, 1_000, 1_500), createEqualRoots(2_000)])).toEqual({
+    text: 'no flip of sync_mode measured; Merkle roots equal after 0.5 s',
+    isAsExpected: true,
+  });
+});
+
+it('reports a node that stays on P2P throughout a long cut, even if it flips later', () => {
+  const ops = [
+    ...createFault(P2P_CUT, 1_000, 9_000),
+    createStatus('HTTP', 9_500),
+    createStatus('P2P', 9_900),
+  ];
+  expect(summarize([...ops, createEqualRoots(10_000)])).toEqual({
+    text: 'sync_mode of node1 did not become HTTP; Merkle roots equal after 1.0 s',
+    isAsExpected: false,
+  });
+});
+
+it('reports a node that does not return, and takes no equal roots from before the heal', () => {
+  const ops = [createEqualRoots(500), ...createFault(P2P_CUT, 1_000, 4_000), createStatus('HTTP', 2_000)];
+  expect(summarize(ops)).toEqual({
+    text: 'sync_mode P2P → HTTP in 1.0 s, node1 not back; equal Merkle roots not seen',
+    isAsExpected: false,
+  });
+});
+
+function summarize(ops: readonly Op[]) {
+  const summarizer = new LatticeSummarizer(NODES);
+  for (const op of [createStatus('P2P', 0), ...ops].toSorted((a, b) => a.time - b.time)) summarizer.add(op);
+  return summarizer.summarize(0, Infinity);
+}
+
+function createFault(
+  spec: FaultSpec,
+  begunAt: number,
+  healedAt: number,
+  effect: Effect = 'links',
+): readonly Op[] {
+  const facts = { id: 0, spec, label: '', effect, destroysState: false, nodes: spec.nodes ?? [] } as const;
+  return [
+    { ...FAULT.op({ ...facts, phase: 'begun' }), time: begunAt },
+    { ...FAULT.op({ ...facts, phase: 'complete' }), time: begunAt + 100 },
+    { ...FAULT.op({ ...facts, phase: 'lifted' }), time: healedAt },
+    { ...FAULT.op({ ...facts, phase: 'gone' }), time: healedAt },
+    { ...LAB.mark.op('healed'), time: healedAt },
+  ];
+}
+
+function createStatus(mode: 'P2P' | 'HTTP', time: number): Op {
+  return { ...OBSERVED.status.op({ mode, forced: null, p2pUp: 0, httpUp: 0 }, 'node1'), time };
+}
+
+function createEqualRoots(time: number): Op {
+  return { ...OBSERVED.rootsMet.op('root'), time };
+}

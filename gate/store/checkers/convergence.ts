@@ -1,0 +1,60 @@
+/**
+ * P2: the nodes converge. After the clients have stopped, all nodes have one root at the same moment, and all have the
+ * same values in the same order. Later roots may differ, because each node purges tombstones by itself.
+ */
+import { hash } from 'node:crypto';
+import { isReserved } from '../../../node/protocol/state/reserved.ts';
+import { judged, LAB, sometimes } from '../../../chaos/plugin.ts';
+import type { Checker, Checking, Finding, Op } from '../../../chaos/plugin.ts';
+import { OBSERVED } from '../../observations.ts';
+
+export const convergence: Checker = {
+  name: 'convergence',
+  claim: 'all nodes end with one root and the same values',
+  promises: ['P2'],
+  begin: (nodes) => new Convergence(nodes),
+};
+
+class Convergence implements Checking {
+  readonly #nodes: readonly string[];
+  readonly #finals = new Map<string, { readonly root: string; readonly values: string }>();
+  readonly #marks = new Set<string>();
+  /** of the node that is being read */
+  #values: string[] = [];
+
+  constructor(nodes: readonly string[]) {
+    this.#nodes = nodes;
+  }
+
+  add(op: Op): void {
+    if (LAB.mark.is(op)) this.#marks.add(op.value);
+    for (const { key, records } of OBSERVED.entries.is(op) ? op.value : []) {
+      const ids = records
+        .filter(({ value, expiry }) => value !== null && expiry !== true)
+        .map(({ id }) => id);
+      if (ids.length > 0 && !isReserved(key)) this.#values.push(ids.join());
+    }
+    if (!OBSERVED.final.is(op)) return;
+    this.#finals.set(op.node, {
+      root: op.value.root,
+      values: hash('sha256', this.#values.toSorted().join(' ')),
+    });
+    this.#values = [];
+  }
+
+  verdict(): Finding {
+    const finals = [...this.#finals.values()];
+    const differ = (part: 'root' | 'values'): boolean => new Set(finals.map((one) => one[part])).size > 1;
+    const isUnlike = differ('values') || (differ('root') && !this.#marks.has('converged'));
+    const roots = [...this.#finals].map(([node, { root }]) => `${node} ${root.slice(0, 12)}`).join(', ');
+    const violations = isUnlike
+      ? [{ what: `the nodes end with different states: ${roots}`, at: null, node: null }]
+      : [];
+    const unread = this.#nodes.filter((node) => !this.#finals.has(node));
+    return sometimes(
+      judged(violations, `final states of ${finals.length} nodes compared`),
+      [unread.length === 0, `no final read of ${unread.join(', ')}`],
+      [this.#marks.has('recovered'), 'a recovery from a fault'],
+    );
+  }
+}

@@ -1,0 +1,76 @@
+/**
+ * The workload `store`: clients use the whole API of every node, and a model judges the answers. The roots are
+ * compared after each chapter, and the whole states at the end.
+ */
+import type { Workload } from '../../chaos/plugin.ts';
+import { closeContext, contextOf } from '../context.ts';
+import { FACT_PREFIX } from '../keys.ts';
+import { BUDGETS_MS } from '../budgets.ts';
+import { OBSERVED } from '../observations.ts';
+import { Claim, Settings } from '../settings.ts';
+import { BEHIND_MS } from './unique-facts.ts';
+import { compareRoots, reachSteadyState, readFinals, readLast } from '../steps.ts';
+import { STORE } from './calls.ts';
+import { availability } from './checkers/availability.ts';
+import { convergence } from './checkers/convergence.ts';
+import { honestRoot } from './checkers/honest-root.ts';
+import { noFailedWrites } from './checkers/no-failed-writes.ts';
+import { proofs } from './checkers/proofs.ts';
+import { StoreClients } from './clients.ts';
+import { MODEL_CHECKERS } from './model/checkers.ts';
+
+export const storeWorkload: Workload = {
+  name: 'store',
+  claims: { [noFailedWrites.name]: Claim },
+  checkers: (claims) => [
+    ...MODEL_CHECKERS,
+    convergence,
+    honestRoot,
+    proofs,
+    availability,
+    ...(noFailedWrites.name in claims ? [noFailedWrites] : []),
+  ],
+  lanes: [
+    {
+      name: 'behind',
+      says: 'A node is behind while it lacks a write that another node has acknowledged.',
+      legend: {
+        0: { colour: 'green', means: 'up to date' },
+        [BEHIND_MS[0]]: { colour: 'amber', means: 'over 0.25 s behind' },
+        [BEHIND_MS[1]]: { colour: 'red', means: 'over 1 s behind' },
+      },
+      stateOf: (op) => (OBSERVED.behind.is(op) ? String(op.value) : null),
+    },
+  ],
+  markOf: (op) => (OBSERVED.rootsMet.is(op) ? 'equal roots' : null),
+  visibility: {
+    budgetMs: BUDGETS_MS.gossip,
+    keyWrittenBy: (call) =>
+      STORE.write.is(call) && call.input.key.startsWith(FACT_PREFIX) ? call.input.key : null,
+    keySeenIn: (op) => (OBSERVED.seen.is(op) ? op.value : null),
+  },
+  open(lab, schedule) {
+    const context = contextOf(lab, schedule);
+    const clients = new StoreClients(context, context.facts);
+    return {
+      async start() {
+        await reachSteadyState(context);
+        await clients.start();
+      },
+      async status(name) {
+        const member = context.members.find(({ node }) => node.name === name);
+        return (await member?.client.status().catch(() => null)) ?? null;
+      },
+      beginChapter: ({ settings }) => void (context.pacer.pace = Settings.parse(settings).clients),
+      endChapter: () => compareRoots(context),
+      stop: () => clients.stop(),
+      async readFinal(isWhole) {
+        if (!isWhole) return readLast(context);
+        await readFinals(context);
+        await clients.readFinal();
+      },
+      // It is the first workload, and so the last to be closed.
+      close: () => closeContext(context),
+    };
+  },
+};

@@ -1,0 +1,17 @@
+# Our own ledger. It has no gate here: `npm run chaos -- sweep --target gate/targets/ledger/sweep.yml`.
+name: ledger
+compose: [../../../docker-compose.yml, ../../../compose/ledger.yml]
+services:
+  node:
+    replicas: 5
+    ports: { http: 8000, p2p: 9000 }
+  north-1: &process
+    ports: { api: 8100 }
+    ready: { http: GET /health }
+    depends-on: [node]
+  north-2: *process
+  south-1: *process
+  south-2: *process
+clients: { port: api }
+module: workload.js
+claims: { recovery: 30s }
