@@ -5,12 +5,20 @@ import { auditWorkload } from './audit/workload.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
 import { ledgerWorkload } from './ledger/workload.ts';
 import { lungsWorkload } from './lungs/workload.ts';
+import { OBSERVED } from './observations.ts';
 import { requestsWorkload } from './requests/workload.ts';
 import { storeWorkload } from './store/workload.ts';
 import { swarmWorkload } from './swarm.ts';
 import { Settings } from './settings.ts';
 
 const NODES = 5;
+const MONITORING_EVENTS = [
+  OBSERVED.status,
+  OBSERVED.unreachable,
+  OBSERVED.limits,
+  OBSERVED.timeLimitFactor,
+  OBSERVED.cpu,
+];
 
 export const LATTICE_SCHEMA: TargetSchema = {
   layout: (count) => {
@@ -20,6 +28,7 @@ export const LATTICE_SCHEMA: TargetSchema = {
   faults: LATTICE_FAULTS,
   workloads: workloadsOf(),
   settings: Settings.shape,
+  isMonitoring: (op) => MONITORING_EVENTS.some((event) => event.is(op)),
   problemOf: problemOfActions,
 };
 

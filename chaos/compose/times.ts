@@ -8,7 +8,7 @@ import type { Observed } from '../workloads/adapter/observed.ts';
 
 export function availability(budgetMs: number): Checker {
   const begin = observing((observed) => withinBudget(observed, LONGEST_GAP, budgetMs));
-  return { name: 'availability', claim: 'no outage is longer than its budget', begin };
+  return { name: 'availability', category: 'timing', claim: 'no outage is longer than its budget', begin };
 }
 
 /** After each fault, all nodes serve as before. @param budgetMs null: within the lab's limit */
@@ -21,7 +21,12 @@ export function recovery(budgetMs: number | null): Checker {
       : finding.detail;
     return sometimes({ ...finding, detail }, ...succeededLate(observed));
   });
-  return { name: 'recovery', claim: 'after each fault, all nodes serve as before in time', begin };
+  return {
+    name: 'recovery',
+    category: 'timing',
+    claim: 'after each fault, all nodes serve as before in time',
+    begin,
+  };
 }
 
 function withinBudget({ measured }: Observed, name: string, budgetMs: number): Finding {

@@ -11,12 +11,23 @@ export interface Checker {
   /** kebab-case, for files and tables */
   readonly name: string;
   readonly claim: string;
+  /** Default: `safety`. */
+  readonly category?: CheckerCategory;
   /** the ids of the target's promises that a pass supports, and a failure breaks */
   readonly promises?: readonly string[];
   /** it judges what simulated nodes do not have, and gives no result there */
   readonly needsRealNodes?: boolean;
   begin(nodes: readonly string[], share: Share): Checking;
 }
+
+/**
+ * What a failure of a checker means. `explore` and `sweep` examine failures in this order.
+ *
+ * - `safety`: the system has lost data or given a wrong response. One failure proves a bug.
+ * - `crash`: a process has ended. One failure proves a bug, but may hide a failure of safety.
+ * - `timing`: something took too long. A busy machine can cause that, so the failure must be reproduced.
+ */
+export type CheckerCategory = 'safety' | 'crash' | 'timing';
 
 /** Returns the one object of this class that all checkers of a run use. It gets every operation before they do. */
 type Share = <T extends Pick<Checking, 'add'>>(kind: new (nodes: readonly string[]) => T) => T;

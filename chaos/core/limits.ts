@@ -10,6 +10,7 @@ import { LimitExceededError } from './lab.ts';
 
 export const limits: Checker = {
   name: 'limits',
+  category: 'timing',
   claim: 'no step exceeds its hard time limit',
   begin: () => new Limits(),
 };

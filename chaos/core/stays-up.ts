@@ -6,6 +6,7 @@ import { LAB } from './history/events.ts';
 
 export const staysUp: Checker = {
   name: 'stays-up',
+  category: 'crash',
   claim: 'no node crashes',
   begin: () => new StaysUp(),
 };

@@ -1,5 +1,6 @@
 /** `explore`: searches a target for a schedule that breaks a claim, and writes it as a scenario and as a jest test. */
 import path from 'node:path';
+import type { Checker } from '../core/checker.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { readHistory } from '../core/history/read.ts';
@@ -15,9 +16,9 @@ import type { RunOptions } from '../core/run/run.ts';
 import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
+import { CheckerCategories } from './checker-categories.ts';
 import { choicesOf, inWords, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.ts';
 import type { Drawn, KindName } from './draw.ts';
-import { byWeight, OF_LIVENESS } from './examiner.ts';
 import { Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
 import { framed, scenarioText, writeFailure } from './written.ts';
@@ -71,7 +72,7 @@ export async function explore(
   const search = new Search({
     ...options,
     choices,
-    hasDataClaims: checkers.some((name) => !OF_LIVENESS.includes(name)),
+    categories: new CheckerCategories(checkers),
     ports: target.peerPorts ?? [],
     now: () => performance.now() - startedAt,
     attempt: (steps, own) =>
@@ -104,7 +105,7 @@ export async function explore(
     ...(spared.length > 0
       ? [`never the victim: ${spared.join(', ')}; a pass needs a longer --duration`]
       : []),
-    `checked: ${checkers.join(', ')}`,
+    `checked: ${checkers.map(({ name }) => name).join(', ')}`,
     `reports: ${resultsIn}`,
     ...findingOf(explored, search, subject.flags),
     `verdict: ${explored.verdict.toUpperCase()}`,
@@ -117,7 +118,7 @@ export async function explore(
 function frameOf(
   target: Target,
   { variables, nodes }: Options,
-): { frame: Frame; checkers: readonly string[] } {
+): { frame: Frame; checkers: readonly Checker[] } {
   const parse = (fields: Frame): Scenario => framed(target, fields, { file: '--var', nodes });
   const { claims } = parse({});
   const frame = {
@@ -129,7 +130,7 @@ function frameOf(
       except: { availability: 'the faults may hit more nodes than the system can spare' },
     }),
   };
-  return { frame, checkers: checkersOf(target, parse(frame)).map(({ name }) => name) };
+  return { frame, checkers: checkersOf(target, parse(frame)) };
 }
 
 function fits(parse: () => Scenario): boolean {
@@ -172,9 +173,10 @@ async function attempt(
     if (FAULT.is(op) && op.value.phase === 'unproven') proven.delete(op.value.id);
   }
   const failed = results.verdict === 'fail' ? failedIn(results) : [];
+  const categories = new CheckerCategories(checkersOf(options.target, options.scenario));
   return {
     ...results,
-    failed: byWeight(failed),
+    failed: failed.toSorted(categories.compare),
     // A run that ended early has not checked the claims.
     proven: results.aborts.length > 0 ? [] : steps.filter((_, id) => proven.has(id)),
     unsupported: steps.filter((_, id) => unsupported.has(id)),

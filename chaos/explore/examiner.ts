@@ -26,21 +26,6 @@ export interface ExaminerOptions<Step, Attempt> {
   readonly progress: (line: string) => void;
 }
 
-/** A busy machine can make these fail, so they count only if they fail again. */
-export const OF_TIME = [
-  'recovery',
-  'limits',
-  'availability',
-  'carried',
-  'mode-honesty',
-  'mode-traffic',
-  'links-recover',
-  'writes-recover',
-  'health-recovers',
-  'pools-recover',
-];
-/** The checkers that are not about data, the most telling first. */
-export const OF_LIVENESS = ['stays-up', ...OF_TIME];
 export const RELIABLE_SHARE = 0.8;
 /** Characters of the steps in a line of progress. */
 const SHOWN_MAX = 300;
@@ -100,9 +85,4 @@ export class Examiner<Step, Attempt extends Judged> {
 
 export function shareOf({ repeated: { failed, of } }: Pick<Failure<unknown, unknown>, 'repeated'>): number {
   return of === 0 ? 0 : failed / of;
-}
-
-/** The checkers that have failed in a run, those of data first. */
-export function byWeight(failed: readonly string[]): readonly string[] {
-  return failed.toSorted((a, b) => OF_LIVENESS.indexOf(a) - OF_LIVENESS.indexOf(b));
 }

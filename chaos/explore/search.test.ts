@@ -1,4 +1,7 @@
 import { LATTICE } from '../../gate/target.ts';
+import { recovery } from '../compose/times.ts';
+import { staysUp } from '../core/stays-up.ts';
+import { CheckerCategories } from './checker-categories.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import { seeded } from '../core/util/seeded.ts';
 import { choicesOf, drawRun, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.ts';
@@ -160,7 +163,7 @@ async function searched(
     seed,
     budgetMs,
     repeats: 5,
-    hasDataClaims: true,
+    categories: new CheckerCategories([{ name: 'no-lost-writes' }, recovery(null), staysUp]),
     now: () => played.length,
     attempt: async (steps) => ({ ...passed, proven: steps, ...system(steps, played.push(steps)) }),
     progress: () => undefined,

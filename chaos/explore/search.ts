@@ -5,9 +5,10 @@
  */
 import { seeded } from '../core/util/seeded.ts';
 import type { Verdict } from '../core/verdict.ts';
+import type { CheckerCategories } from './checker-categories.ts';
 import { drawRun, inWords } from './draw.ts';
 import type { Choice, Drawn } from './draw.ts';
-import { Examiner, OF_LIVENESS, OF_TIME, RELIABLE_SHARE, shareOf } from './examiner.ts';
+import { Examiner, RELIABLE_SHARE, shareOf } from './examiner.ts';
 import type { Failure as Examined, Judged } from './examiner.ts';
 
 /** What the search needs to know of one run. */
@@ -29,7 +30,7 @@ export interface SearchOptions {
   /** no new schedule begins after this time; shrinking and repeats come on top */
   readonly budgetMs: number;
   readonly repeats: number;
-  readonly hasDataClaims: boolean;
+  readonly categories: CheckerCategories;
   /** ms since the start */
   readonly now: () => number;
   /** Throws when the search is interrupted. */
@@ -66,14 +67,15 @@ export class Search {
   get verdict(): Verdict {
     const attempts = this.attempts.filter(({ unsupported }) => unsupported.length === 0);
     const count = (wanted: Verdict): number => attempts.filter(({ verdict }) => verdict === wanted).length;
-    const isCertain = attempts.some(({ failed }) => failed.some((checker) => !OF_TIME.includes(checker)));
+    const failedCheckers = attempts.flatMap(({ failed }) => failed);
+    const isCertain = failedCheckers.some((checker) => this.#options.categories.get(checker) !== 'timing');
     if (isCertain || (this.failure?.repeated.failed ?? 0) > 0) return 'fail';
     if (count('error') > 0) return 'error';
     return count('fail') === 0 && 2 * count('pass') >= Math.max(1, attempts.length) ? 'pass' : 'inconclusive';
   }
 
   async run(): Promise<void> {
-    const { ports, budgetMs, now, progress, hasDataClaims } = this.#options;
+    const { ports, budgetMs, now, progress, categories } = this.#options;
     const random = seeded(this.#options.seed);
     const tried: Drawn[] = [];
     let { choices } = this.#options;
@@ -92,11 +94,11 @@ export class Search {
       const [checker] = attempt.failed;
       if (checker === undefined || steps.length === 0) continue;
       const found = { checker, steps, seed, attempt, foundAtMs: now(), repeated: { failed: 0, of: 0 } };
-      if (hasDataClaims && OF_LIVENESS.includes(checker)) this.#deferred.push(found);
+      if (categories.hasSafetyChecker && categories.get(checker) !== 'safety') this.#deferred.push(found);
       else if (await this.#examine(found)) return;
     }
     if (this.#best !== null) return;
-    this.#deferred.sort((a, b) => OF_LIVENESS.indexOf(a.checker) - OF_LIVENESS.indexOf(b.checker));
+    this.#deferred.sort((a, b) => categories.compare(a.checker, b.checker));
     for (const found of this.#deferred.slice(0, DEFERRED_EXAMINED_MAX))
       if (await this.#examine(found)) return;
   }
@@ -113,7 +115,8 @@ export class Search {
     const examiner = this.#examiner;
     // Most failures need one fault, and such runs are the shortest.
     const singles = found.steps.filter(({ moment }) => moment === 'calm');
-    const isOnce = OF_TIME.includes(found.checker) && (await examiner.failing(found, 'once more')) === null;
+    const mayBeNoise = this.#options.categories.get(found.checker) === 'timing';
+    const isOnce = mayBeNoise && (await examiner.failing(found, 'once more')) === null;
     const failure = isOnce
       ? { ...found, repeated: { failed: 0, of: 1 } }
       : await examiner.repeat(await examiner.shrink(found, singles));

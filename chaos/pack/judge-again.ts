@@ -39,16 +39,6 @@ export interface Targets {
   readonly named?: TargetSchema;
 }
 
-/** An unsupported scenario ends before its first step. Until then, the lab only watches the nodes. */
-const WATCHING: ReadonlySet<string> = new Set([
-  'run',
-  'status',
-  'unreachable',
-  'limits',
-  'time-limit-factor',
-  'cpu',
-]);
-
 /** Throws RunUnreadableError. */
 export async function judgeAgain(
   directory: string,
@@ -144,7 +134,8 @@ async function readAgain(file: string, results: Results, target: TargetSchema): 
   const faultLines: OpOf<typeof FAULT>[] = [];
   const chapterLines: OpOf<typeof LAB.chapter>[] = [];
   for await (const op of readHistory(file)) {
-    mayBeUnsupported &&= WATCHING.has(op.f);
+    // An unsupported scenario ends before its first step. Until then, the lab only monitors the nodes.
+    mayBeUnsupported &&= LAB.run.is(op) || target.isMonitoring?.(op) === true;
     if (LAB.run.is(op)) begun.push(op.value);
     if (FAULT.is(op)) faultLines.push(op);
     if (LAB.chapter.is(op)) chapterLines.push(op);

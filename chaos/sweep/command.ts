@@ -78,6 +78,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     running = new Sweep(state, {
       isOwn: (trial) =>
         (only?.includes(trial.point.kind) ?? true) && crc32(keyOf(trial)) % count === index - 1,
+      categories: player.getCategories(frame),
       repeats: options.repeats ?? 5,
       failFast: options.failFast ?? false,
       budgetMs,

@@ -8,6 +8,7 @@ import type { ConditionOf } from '../core/link.ts';
 import { play } from '../core/nemesis/play.ts';
 import type { Step } from '../core/nemesis/schedule.ts';
 import { kindOf } from '../core/run/diagnosis.ts';
+import { checkersOf } from '../core/run/judgement.ts';
 import type { Results, Run } from '../core/run/results.ts';
 import { FILES } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
@@ -19,8 +20,8 @@ import { errorMessage } from '../core/util/error-message.ts';
 import { Duration } from '../core/util/files.ts';
 import { poll } from '../core/util/poll.ts';
 import { REDACTED } from '../core/util/secrets.ts';
-import { byWeight } from '../explore/examiner.ts';
-import { scenarioText } from '../explore/written.ts';
+import { CheckerCategories } from '../explore/checker-categories.ts';
+import { framed, scenarioText } from '../explore/written.ts';
 import type { FileStep, Frame } from '../explore/written.ts';
 import { runAndReport } from '../report/write.ts';
 import { OF_DATA } from '../workloads/adapter/index.ts';
@@ -65,6 +66,11 @@ export class Player {
   /** Removes the project. @returns all that was ever left behind */
   close(): Promise<readonly string[]> {
     return this.#shared.close();
+  }
+
+  getCategories(frame: Frame): CheckerCategories {
+    const scenario = framed(this.#target, frame, { file: 'sweep', nodes: this.#options.nodes });
+    return new CheckerCategories(checkersOf(this.#target, scenario));
   }
 
   /** Watches a clean run, and then one in which all connections begin anew. @throws NotSteadyError */
@@ -133,7 +139,7 @@ export class Player {
         ends.push(nemesis.lab.history.now());
       }
     });
-    const failed = byWeight(failedIn(results));
+    const failed = failedIn(results).toSorted(this.getCategories(frame).compare);
     // A call that hangs may have begun before the fault that stranded it, which was the last one.
     const violations = results.checks.flatMap((check) =>
       hasHung && check.checker === 'calls-end' ? [] : check.violations,

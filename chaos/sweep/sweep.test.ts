@@ -1,4 +1,7 @@
 /** The sweep against a model of a project, whose damage lasts until it is restarted. */
+import { recovery } from '../compose/times.ts';
+import { staysUp } from '../core/stays-up.ts';
+import { CheckerCategories } from '../explore/checker-categories.ts';
 import { linesOf } from './map.ts';
 import { inWords, keyOf } from './points.ts';
 import type { Point, Trial } from './points.ts';
@@ -144,7 +147,16 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
   const nothing = (): undefined => undefined;
   const fixed = { isOwn: () => true, repeats: 5, failFast: false, budgetMs: Infinity, now: () => 0 };
   const refresh = async (): Promise<unknown> => (since = []);
-  const sweep = new Sweep(state, { ...fixed, play, refresh, save: nothing, progress: nothing, ...options });
+  const categories = new CheckerCategories([recovery(null), staysUp]);
+  const sweep = new Sweep(state, {
+    ...fixed,
+    categories,
+    play,
+    refresh,
+    save: nothing,
+    progress: nothing,
+    ...options,
+  });
   await sweep.run();
   const lines = linesOf({ state, trials: sweep.trials, verdict: sweep.verdict, problems: [] }, () => []);
   return { sweep, state, played, starts, lines };

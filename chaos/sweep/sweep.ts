@@ -4,7 +4,8 @@
  */
 import { z } from 'zod';
 import type { Verdict } from '../core/verdict.ts';
-import { Examiner, OF_TIME, RELIABLE_SHARE, shareOf } from '../explore/examiner.ts';
+import type { CheckerCategories } from '../explore/checker-categories.ts';
+import { Examiner, RELIABLE_SHARE, shareOf } from '../explore/examiner.ts';
 import type { Failure, Judged } from '../explore/examiner.ts';
 import { contrastOf, inWords, keyOf, Point, trialsOf, WAYS } from './points.ts';
 import type { Trial } from './points.ts';
@@ -70,6 +71,7 @@ export type State = z.infer<typeof State>;
 export interface SweepOptions {
   /** the trials of this shard */
   readonly isOwn: (trial: Trial) => boolean;
+  readonly categories: CheckerCategories;
   readonly repeats: number;
   readonly failFast: boolean;
   /** no further run of trials begins after this time; a failure is still examined */
@@ -94,8 +96,8 @@ const TIMES_MIN = 3;
 /** So many trials that fail like an unreliable finding are examined too. */
 const RETRIES_MAX = 2;
 const ERRORS_MAX = 3;
-/** A busy machine can break these. */
-const MAY_BE_NOISE = [...OF_TIME, 'calls-end', 'all-processed', 'latency', 'latency-p99', 'error-rate'];
+/** These checkers of calls rank with safety, but a busy machine can fail them as it can fail a checker of timing. */
+const CALL_LIMITS = ['calls-end', 'all-processed', 'latency', 'latency-p99', 'error-rate'];
 
 export class Sweep {
   /** why runs have ended without a verdict on the project */
@@ -175,7 +177,8 @@ export class Sweep {
     const seed = (this.#state.seed + findings.length) % 2 ** 32;
     const found = { checker, steps: batch, seed, attempt: played, repeated: { failed: 0, of: 1 } };
     const confirmed = await this.#confirm(found, suspect);
-    const isNoise = confirmed === null && known === undefined && MAY_BE_NOISE.includes(checker);
+    const mayBeNoise = this.#options.categories.get(checker) === 'timing' || CALL_LIMITS.includes(checker);
+    const isNoise = confirmed === null && known === undefined && mayBeNoise;
     if (isNoise || (confirmed?.checker ?? checker) !== checker)
       notes.push(
         `${checker} broke at ${inWords([suspect])}, but not on a fresh project; see ${played.report}`,

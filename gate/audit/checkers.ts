@@ -55,7 +55,7 @@ interface LivenessOptions {
 
 function createLivenessChecker(options: LivenessOptions): Checker {
   const { name, claim, promise } = options;
-  return { name, claim, promises: [promise], begin: () => new LivenessChecking(options) };
+  return { name, claim, category: 'timing', promises: [promise], begin: () => new LivenessChecking(options) };
 }
 
 /** Demands an audit without problems for each recovery. On a starved machine, a problem leaves the verdict open. */

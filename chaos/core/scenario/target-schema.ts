@@ -1,6 +1,7 @@
 /** The part of a target that gives a scenario file its meaning. */
 import type { z } from 'zod';
 import type { FaultKind } from '../fault-kind.ts';
+import type { Op } from '../history/op.ts';
 import type { Step } from '../nemesis/schedule.ts';
 import type { Workload } from '../workload.ts';
 import type { Layout } from './scenario.ts';
@@ -14,6 +15,11 @@ export interface TargetSchema {
   readonly workloads: readonly Workload[];
   /** further fields of a file, which the workloads find in the schedule */
   readonly settings?: z.ZodRawShape;
+  /**
+   * Whether a workload may record this operation before the first step, while it only monitors the nodes. `verify`
+   * refuses a run that claims to be unsupported and has any other operation. Default: no operation is monitoring.
+   */
+  isMonitoring?(op: Op): boolean;
   /** @returns why the target cannot play these steps of one round; null: it can */
   problemOf?(steps: readonly Step[]): string | null;
 }

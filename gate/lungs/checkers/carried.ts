@@ -19,6 +19,7 @@ import { OBSERVED } from '../../observations.ts';
 
 export const carried: Checker = {
   name: 'carried',
+  category: 'timing',
   claim: 'writes reach every node that either lung connects',
   promises: ['P2', 'P4'],
   begin: (nodes) => new Carried(nodes),

@@ -20,6 +20,7 @@ import { OBSERVED } from '../../observations.ts';
 
 export const modeHonesty: Checker = {
   name: 'mode-honesty',
+  category: 'timing',
   claim: 'sync_mode names the lung that carries data',
   promises: ['P3'],
   begin: (nodes) => new ModeHonesty(nodes),

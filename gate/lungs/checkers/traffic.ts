@@ -10,6 +10,7 @@ type Capture = Traffic & { readonly node: string; readonly at: number };
 /** P3: a large value leaves a node over the lung that its `sync_mode` names. */
 export const modeTraffic: Checker = {
   name: 'mode-traffic',
+  category: 'timing',
   claim: 'writes leave a node on the port that its sync_mode names',
   promises: ['P3'],
   begin: ofTraffic((captures) =>

@@ -15,6 +15,7 @@ import { STORE } from '../calls.ts';
 
 export const availability: Checker = {
   name: 'availability',
+  category: 'timing',
   claim: 'every running node accepts reads and writes',
   begin: (nodes) => new Availability(nodes),
 };
