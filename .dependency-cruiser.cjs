@@ -7,7 +7,7 @@ const LAB_LEVELS = [
   'backends/|faults/|workloads/|report/',
   'compose/',
   'api/|session/|explore/|sweep/|pack/',
-  'cli/|plugin\\.ts$',
+  'cli/|(plugin|main)\\.ts$',
 ];
 const inLab = (levels) => `^chaos/(${levels.join('|')})`;
 /** @type {import('dependency-cruiser').IConfiguration} */

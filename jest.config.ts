@@ -43,7 +43,7 @@ const config: Config = {
   },
   moduleNameMapper: {
     '^aethel-chaos$': '<rootDir>/chaos/api/index.ts',
-    '^aethel-chaos/lattice$': '<rootDir>/gate/api.ts',
+    '^aethel-gate$': '<rootDir>/gate/api.ts',
     '^aethel-chaos/jest$': '<rootDir>/chaos/api/jest.ts',
   },
   // The pattern has no <rootDir>. On Windows, a backslash in that path would escape a following brace or dot.

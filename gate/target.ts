@@ -1,5 +1,5 @@
 /** The lattice as a target of the lab. */
-import { nodeImageOf } from './cluster/containers/image.ts';
+import { CHECKOUT, nodeImageOf } from './cluster/containers/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
 import { PROMISES } from './promises.ts';
@@ -20,7 +20,11 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
   return {
     ...LATTICE_SCHEMA,
     workloads: workloadsOf(ledger),
-    environment: describeEnvironment,
+    name: 'aethel-lattice',
+    hasFixedGate: true,
+    // The gate's own checkers and timelines explain a failure.
+    omitsDiagnosis: true,
+    environment: (backend, images) => describeEnvironment(backend, images, CHECKOUT),
     title: 'Aethel Lattice',
     properties: Object.keys(PROMISES),
     promises: PROMISES,
@@ -40,6 +44,7 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
       const on = backend === 'processes' ? ".on('processes')" : '';
       return backend === 'simulated' ? null : `Lab.compose('docker-compose.yml').use(lattice)${scale}${on}`;
     },
+    builderImports: { lattice: 'aethel-gate' },
     translations: TRANSLATIONS,
     parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
     open: async ({ backend, nodes, schedule, ...options }) => {

@@ -1,6 +1,6 @@
 /**
  * The chaos lab as the npm package aethel-chaos, for use in other projects. It has the API and the commands for targets
- * and packs, but not the node or its libraries for networking and storage.
+ * and packs, and nothing of the node, the simulator or the gate.
  */
 import { cpSync, globSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
@@ -20,7 +20,6 @@ const FILES = {
   'tunnel-server.cjs': 'chaos/backends/proxy/tunnel-server.cjs',
   'doctor-project.yml': 'chaos/cli/doctor-project.yml',
   'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',
-  shipped: 'gate/scenarios/shipped',
 };
 
 const BUNDLE: BuildOptions = { absWorkingDir: ROOT, bundle: true, packages: 'external', platform: 'node' };
@@ -41,11 +40,10 @@ async function buildPrograms(outdir: string): Promise<readonly string[]> {
     ...BUNDLE,
     outdir,
     entryPoints: {
-      main: 'scripts/lab-launcher.ts',
+      main: 'chaos/main.ts',
       // In the same build, so that a plug-in shares its classes with the command and the session.
       plugin: 'chaos/plugin.ts',
       session: 'chaos/session/main.ts',
-      'lattice-subject': 'gate/subject.ts',
       'reaper-process': 'chaos/backends/reaper-process.ts',
     },
     outExtension: { '.js': '.mjs' },
@@ -64,10 +62,7 @@ async function buildApi(outdir: string): Promise<void> {
   await build({
     ...BUNDLE,
     outdir,
-    entryPoints: {
-      ...Object.fromEntries(['index', 'jest', 'lab-process'].map((name) => [name, `chaos/api/${name}.ts`])),
-      lattice: 'gate/api.ts',
-    },
+    entryPoints: ['chaos/api/index.ts', 'chaos/api/jest.ts', 'chaos/api/lab-process.ts'],
     format: 'cjs',
     target: 'node20',
     define: { 'import.meta.url': 'moduleUrl' },
@@ -93,19 +88,17 @@ function manifestOf(imported: readonly string[]): object {
     engines: { node: '>=24' },
     bin: { 'aethel-chaos': 'main.mjs' },
     exports: {
-      '.': { types: './types/chaos/api/index.d.ts', default: './index.js' },
-      './jest': { types: './types/chaos/api/jest.d.ts', default: './jest.js' },
-      './lattice': { types: './types/gate/api.d.ts', default: './lattice.js' },
-      './plugin': { types: './types/chaos/plugin.d.ts', default: './plugin.mjs' },
+      '.': { types: './types/api/index.d.ts', default: './index.js' },
+      './jest': { types: './types/api/jest.d.ts', default: './jest.js' },
+      './plugin': { types: './types/plugin.d.ts', default: './plugin.mjs' },
       './package.json': './package.json',
     },
     // For `moduleResolution: node10`, which does not read `exports`.
-    types: 'types/chaos/api/index.d.ts',
+    types: 'types/api/index.d.ts',
     typesVersions: {
       '*': {
-        jest: ['types/chaos/api/jest.d.ts'],
-        lattice: ['types/gate/api.d.ts'],
-        plugin: ['types/chaos/plugin.d.ts'],
+        jest: ['types/api/jest.d.ts'],
+        plugin: ['types/plugin.d.ts'],
       },
     },
     dependencies: Object.fromEntries(pinned.filter(([name]) => needed.includes(name))),

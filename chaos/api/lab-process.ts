@@ -6,13 +6,14 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import { IS_PACKAGED, whyNodeIsTooOld } from '../core/util/program.ts';
+import { whyNodeIsTooOld } from '../core/util/program.ts';
 import { hostOf, UNENDED } from '../workloads/custom/host.ts';
 import type { Invocation, Invoke } from '../workloads/custom/host.ts';
 import type { Extensions, NodeHandle } from '../workloads/custom/types.ts';
 import type { Call, CallbackResult, Commands, Reply } from './protocol.ts';
 
-const PROGRAM = IS_PACKAGED ? './session.mjs' : '../session/main.ts';
+/** The session's program, as a source file or as it is bundled beside this file. */
+const PROGRAM = import.meta.url.endsWith('.ts') ? '../session/main.ts' : './session.mjs';
 
 /** One run in a lab's process. A shared project has one after the other. */
 export class LabRun {

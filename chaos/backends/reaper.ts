@@ -8,12 +8,11 @@ import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { Socket } from 'node:net';
+import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { IS_PACKAGED } from '../core/util/program.ts';
 
-const PROGRAM = fileURLToPath(
-  new URL(IS_PACKAGED ? './reaper-process.mjs' : './reaper-process.ts', import.meta.url),
-);
+/** The reaper's program lies beside this file and has the same extension, both in the sources and in the bundle. */
+const PROGRAM = fileURLToPath(new URL(`./reaper-process${path.extname(import.meta.url)}`, import.meta.url));
 export const DISMISSED = 'dismissed';
 const LEAVE_BUDGET_MS = 5_000;
 

@@ -3,12 +3,14 @@ import { UsageError } from '../core/util/usage-error.ts';
 import { parseCommand } from './cli.ts';
 import type { Command } from './command-options.ts';
 
-const parse = (...args: string[]): Command => parseCommand(args, () => 42);
+const parse = (...args: string[]): Command =>
+  parseCommand(['--default-target', 'default.ts', ...args], () => 42);
 
 describe('the command line', () => {
   it('runs the quick gate on containers when nothing is said', () => {
     expect(parse()).toEqual({
       command: 'gate',
+      target: 'default.ts',
       backend: 'containers',
       nodes: null,
       seed: 42,
@@ -27,6 +29,20 @@ describe('the command line', () => {
   it('takes --strict-timing for the gate and for one run', () => {
     for (const words of [[], ['run', 'p2p-cut']])
       expect(parse(...words, '--strict-timing')).toMatchObject({ strictTiming: true });
+  });
+
+  it.each([
+    ['list', 'default.ts'],
+    ['list --target shop.yml', 'shop.yml'],
+    ['explore', 'default.ts'],
+    ['explore compose.yml', undefined],
+    ['sweep --module workload.js', undefined],
+  ])('gives %s the target %s', (line, target) => {
+    expect(parse(...line.split(' '))).toHaveProperty('target', target);
+  });
+
+  it('prints its help when it has neither a command nor a default target', () => {
+    expect(parseCommand([], () => 42)).toEqual({ command: 'help', text: expect.stringContaining('Usage') });
   });
 
   it('takes --verbose for the gate', () => {

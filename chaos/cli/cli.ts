@@ -1,6 +1,6 @@
 /** The command line of the lab: text in, a command or one clear sentence out. Commander parses it. */
-import { readFileSync } from 'node:fs';
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
+import manifest from '../../package.json' with { type: 'json' };
 import { UsageError } from '../core/util/usage-error.ts';
 import { whole } from '../core/util/whole-number.ts';
 import type { Command, Choices, SweepCommand } from './command-options.ts';
@@ -9,16 +9,14 @@ import type { KindName } from '../explore/draw.ts';
 import type { GateChoices } from '../core/run/gate.ts';
 import type { GateScope } from '../core/run/results.ts';
 import type { LabBackend } from '../core/cluster.ts';
-import { inCheckout, IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
+import { PROGRAM } from '../core/util/program.ts';
 import { KEY_FILE } from '../pack/key.ts';
 
 const OPTIONS = {
   cluster: new Option(
     '--cluster <backend>',
-    'where the nodes run (default: containers; processes without Docker)',
-  )
-    .choices(['containers', 'processes', 'simulated'])
-    .hideHelp(IS_PACKAGED),
+    'where the nodes run, if the target offers a choice (default: containers; processes without Docker)',
+  ).choices(['containers', 'processes', 'simulated']),
   target: new Option(
     '--target <file>',
     'the system to break: a target file, or a module that exports a Target',
@@ -32,14 +30,11 @@ const OPTIONS = {
   seed: whole('--seed <n>', 'decides which nodes are hit, and when; default random', 0, 0xffff_ffff),
   results: new Option('--results <directory>', 'for reports').default('chaos-results'),
   json: new Option('--json', 'print the result as one JSON document, and all else to stderr'),
-  strictTiming: new Option(
-    '--strict-timing',
-    'enforce the time budgets on real nodes, over many rounds',
-  ).hideHelp(IS_PACKAGED),
+  strictTiming: new Option('--strict-timing', 'enforce the time budgets on real nodes, over many rounds'),
   full: new Option(
     '--full',
-    'run the whole gate, not only its quick scenarios; --target and --shard imply it',
-  ).hideHelp(IS_PACKAGED),
+    "run the default target's whole gate, not only its quick scenarios; --target and --shard imply it",
+  ),
   quick: new Option('--quick', 'removed; the gate responds with what to type instead').hideHelp(),
   verbose: new Option('--verbose', 'also print every step, as in steps.log, and the tables of the report'),
   shard: new Option(
@@ -111,7 +106,7 @@ type Given = Readonly<
     start?: boolean;
     startLimit?: number;
   } & Partial<Record<'nodes' | 'duration' | 'seed', number>> &
-    Partial<Record<'target' | 'out' | 'trust' | 'module' | 'command' | 'resume', string>> &
+    Partial<Record<'target' | 'defaultTarget' | 'out' | 'trust' | 'module' | 'command' | 'resume', string>> &
     Partial<
       Record<
         'json' | 'strictTiming' | 'full' | 'quick' | 'verbose' | 'failFast' | 'wholeGate' | 'force',
@@ -132,7 +127,7 @@ const OF_A_RUN = ['cluster', 'target', 'nodes', 'seed', 'results', 'json', 'stri
 /** By name and arguments, in Commander's syntax. */
 const COMMANDS: Readonly<Record<string, Definition>> = {
   gate: {
-    says: `run the resilience gate${inCheckout(': its quick scenarios, or all with --full (default command)')}`,
+    says: "run a target's resilience gate (default command)",
     options: [...OF_A_RUN, 'full', 'quick', 'verbose', 'shard', 'failFast', 'allowSkip'],
     read: ({ failFast, allowSkip, shard, verbose, ...given }, _, seed) => ({
       command: 'gate',
@@ -152,7 +147,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       ...runOf(given, seed),
       scenario:
         scenario ??
-        (given.target === undefined && !IS_PACKAGED
+        (given.target === undefined && given.defaultTarget !== undefined
           ? refuse('run needs a scenario; `list` names them')
           : null),
       rounds: given.rounds,
@@ -161,9 +156,9 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
     }),
   },
   list: {
-    says: `list all scenarios${inCheckout('; the gate runs those marked quick, and --full adds those marked gate')}`,
+    says: 'list all scenarios; the quick gate runs those marked quick, and the whole gate adds those marked gate',
     options: ['target'],
-    read: ({ target }) => ({ command: 'list', target }),
+    read: (given) => ({ command: 'list', target: chooseTarget(given) }),
   },
   'explore [compose-files...]': {
     says: 'search for faults that break a claim; shrink a failure, and write it as a scenario and a jest test',
@@ -183,6 +178,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
     read: (given, compose, seed) => ({
       command: 'explore',
       ...runOf(given, seed),
+      target: compose.length > 0 ? given.target : chooseTarget(given),
       compose:
         compose.length > 0 && (given.target ?? given.cluster) !== undefined
           ? refuse('compose files go with neither --target nor --cluster')
@@ -229,28 +225,36 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
         repeats: given.repeats,
         out: given.out ?? 'resilience',
       };
-      return { command: 'sweep', ...runOf(given, seed), ...choices, compose, workload, variables };
+      return {
+        command: 'sweep',
+        ...runOf(given, seed),
+        target: given.target,
+        ...choices,
+        compose,
+        workload,
+        variables,
+      };
     },
   },
   'replay <run>': {
     says: 'repeat a run: same scenario, backend, nodes and seed',
     options: ['target', 'results', 'json'],
-    read: ({ target, results }, [run = '']) => ({
+    read: (given, [run = '']) => ({
       command: 'replay',
       run,
-      target,
-      results,
+      target: chooseTarget(given),
+      results: given.results,
     }),
   },
   'shrink <run>': {
     says: 'find the fewest and shortest faults with which a failed run still fails',
     options: ['target', 'results', 'runs'],
-    read: ({ target, results, runs }, [run = '']) => ({
+    read: (given, [run = '']) => ({
       command: 'shrink',
       run,
-      target,
-      results,
-      runs,
+      target: chooseTarget(given),
+      results: given.results,
+      runs: given.runs,
     }),
   },
   'export <run>': {
@@ -299,18 +303,18 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
   'verify <pack>': {
     says: 'check a pack offline: signature and hashes, then every checker again on its history',
     options: ['trust', 'wholeGate', 'target'],
-    read: ({ trust = null, wholeGate = false, target }, [pack = '']) => ({
+    read: ({ trust = null, wholeGate = false, ...given }, [pack = '']) => ({
       command: 'verify',
       pack,
       trust,
-      target,
+      target: chooseTarget(given),
       needsWholeGate: wholeGate,
     }),
   },
   doctor: {
     says: 'start a small compose service, try each kind of fault on it, and say what to do about problems',
     options: ['json'],
-    read: () => ({ command: 'doctor' }),
+    read: (given) => ({ command: 'doctor', target: chooseTarget(given) }),
   },
   clean: {
     says: 'remove what killed runs left behind',
@@ -331,10 +335,11 @@ export function parseCommand(args: readonly string[], randomSeed: () => number):
     (read, given, words) => (found = read(given, words, given.seed ?? randomSeed())),
   );
   // Commander's own default command would take a mistyped command for an argument of the gate.
-  const isGate = /^-(?!(h|-help|V|-version)$)/.test(args[0] ?? '-');
+  const leadingCount = args[0] === '--default-target' ? 2 : 0;
+  const isGate = /^-(?!(h|-help|V|-version)$)/.test(args[leadingCount] ?? '-');
   try {
-    if (IS_PACKAGED && args.length === 0) program.help();
-    program.parse(isGate ? ['gate', ...args] : args, { from: 'user' });
+    if (args.length === 0) program.help();
+    program.parse(isGate ? args.toSpliced(leadingCount, 0, 'gate') : args, { from: 'user' });
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
     if (error.code === 'commander.help' && error.exitCode !== 0) refuse('unknown command; see --help');
@@ -348,26 +353,27 @@ export function programOf(
   writeOut: (help: string) => void = () => undefined,
   onCommand?: (read: Definition['read'], given: Given, args: readonly string[]) => void,
 ): Program {
-  const manifest = readFileSync(
-    new URL(IS_PACKAGED ? 'package.json' : '../../package.json', import.meta.url),
-  );
   const program = new Program(PROGRAM)
-    .version((JSON.parse(String(manifest)) as { readonly version: string }).version)
+    .version(manifest.version)
+    .option(
+      '--default-target <file>',
+      'for scripts, as the first option: the target if the command names none',
+    )
     .addHelpText('afterAll', EXITS)
     .configureOutput({ writeOut, writeErr: () => undefined })
     .exitOverride();
   for (const [usage, { says, options = [], read }] of Object.entries(COMMANDS)) {
     const command = program.command(usage).description(says);
     for (const name of options) command.addOption(OPTIONS[name]);
-    command.action(() => onCommand?.(read, command.opts<Given>(), command.args));
+    command.action(() => onCommand?.(read, command.optsWithGlobals<Given>(), command.args));
   }
   return program;
 }
 
 function runOf(given: Given, seed: number): Choices {
-  const { cluster = 'containers', target, nodes = null, results, strictTiming } = given;
+  const { cluster = 'containers', nodes = null, results, strictTiming } = given;
   return {
-    target,
+    target: chooseTarget(given),
     backend: cluster,
     nodes,
     seed,
@@ -377,7 +383,11 @@ function runOf(given: Given, seed: number): Choices {
   };
 }
 
-/** Only the built-in target has a quick gate. Shards divide the whole gate, so that together they leave nothing out. */
+function chooseTarget({ target, defaultTarget }: Given): string | undefined {
+  return target ?? defaultTarget;
+}
+
+/** Only the default target has a quick gate. Shards divide the whole gate, so that together they leave nothing out. */
 function chooseScope({ full, quick, target, shard }: Given): GateScope {
   if (quick)
     refuse('--quick no longer exists: the quick gate is the default, and --full runs the whole gate');

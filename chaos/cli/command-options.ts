@@ -21,14 +21,14 @@ export type Command =
   | ({ readonly command: 'new'; readonly compose: readonly string[]; readonly out: string } & ScaffoldChoices)
   | ({ readonly command: 'verify'; readonly target: Choices['target'] } & VerifyOptions)
   | { readonly command: 'list'; readonly target: Choices['target'] }
-  | { readonly command: 'doctor' }
+  | { readonly command: 'doctor'; readonly target: Choices['target'] }
   | { readonly command: 'clean'; readonly force: boolean }
   /** the help or the version */
   | { readonly command: 'help'; readonly text: string };
 
 /** What `run`, `gate` and `explore` share. */
 export interface Choices extends SeedChoice {
-  /** the file of a target; absent: the built-in one */
+  /** the file that --target names, or else that of --default-target */
   readonly target?: string | undefined;
   readonly backend: LabBackend;
   /** null: the target's default */
@@ -56,7 +56,7 @@ export interface GateCommand extends Choices, GateChoices {
 export interface ExploreCommand extends ExploreOptions {
   readonly command: 'explore';
   readonly results: string;
-  /** With neither these nor a target, the package explores the compose project of this directory. */
+  /** With neither these nor a target, the lab explores the compose project of this directory. */
   readonly compose: readonly string[];
 }
 

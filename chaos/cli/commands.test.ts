@@ -30,20 +30,23 @@ replace('../core/run/run-directory.ts', () => ({
   readRunPlan: () => ({ schedule: { settings: {} } }),
   readResults: (name: string) => ({
     ...sampleResults(),
-    ...(name === 'experiment' && { target: 'shop', scenario: 'shop/kill' }),
+    ...(name === 'experiment' && { target: 'shop', scenario: 'kill' }),
     verdict: 'fail',
     checks: [{ checker: 'broken', verdict: 'fail' }],
   }),
 }));
 replace('../compose/open.ts', () => ({
   targetOf: null,
-  readTarget: async () => ({
-    ...schemaOf(fakeTarget(() => undefined)),
-    name: 'shop',
-    properties: [],
-    environment: async () => sampleResults().environment,
-    gate: [{ scenario }],
-  }),
+  readTarget: async (file: string) =>
+    file === 'lattice'
+      ? LATTICE
+      : {
+          ...schemaOf(fakeTarget(() => undefined)),
+          name: 'shop',
+          properties: [],
+          environment: async () => sampleResults().environment,
+          gate: [{ scenario }],
+        },
 }));
 const { perform } = await import('./commands.ts');
 const { LATTICE } = await import('../../gate/target.ts');
@@ -99,6 +102,9 @@ it.each([
 });
 
 function chaos(line: string): Promise<number> {
-  const command = parseCommand([...line.split(' '), '--results', newDirectory()], () => 42);
-  return perform(command, LATTICE, new AbortController().signal);
+  const command = parseCommand(
+    ['--default-target', 'lattice', ...line.split(' '), '--results', newDirectory()],
+    () => 42,
+  );
+  return perform(command, new AbortController().signal);
 }

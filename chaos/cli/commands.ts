@@ -17,7 +17,6 @@ import { explore } from '../explore/command.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
 import { performPack, performVerify } from '../pack/commands.ts';
-import { isOfTarget } from '../core/run/results.ts';
 import type { Gate, Results } from '../core/run/results.ts';
 import { oneLine, told, toldShrunk } from '../report/text.ts';
 import { runOf, runsOf } from '../core/run/gate.ts';
@@ -31,7 +30,7 @@ import { isFinal, runAndReport, runGateAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { failedIn, shrinkRun } from '../core/run/shrink.ts';
 import { addToJson } from '../core/util/json-output.ts';
-import { IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
+import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import * as targets from '../compose/commands.ts';
 import { readCheckedTarget } from '../compose/checked.ts';
@@ -42,13 +41,13 @@ import { STABLE_MS, sweep } from '../sweep/command.ts';
 import { isTargetModule } from '../core/target-module.ts';
 import { readText } from '../core/util/files.ts';
 
-/** @param builtIn the target when the command names none. @returns the exit code */
-export async function perform(command: Command, builtIn: Target, signal: AbortSignal): Promise<number> {
+/** @returns the exit code */
+export async function perform(command: Command, signal: AbortSignal): Promise<number> {
   switch (command.command) {
     case 'gate':
-      return performGate(command, await targetOf(command, builtIn), signal);
+      return performGate(command, await targetOf(command), signal);
     case 'run':
-      return performRun(command, await targetOf(command, builtIn), signal);
+      return performRun(command, await targetOf(command), signal);
     case 'target-check':
       return targets.checkTarget(command.target);
     case 'target-schema':
@@ -56,27 +55,24 @@ export async function perform(command: Command, builtIn: Target, signal: AbortSi
     case 'new':
       return targets.performNew(command.compose, command.out, { ...command, ...optionsOf('', signal) });
     case 'explore':
-      return performExplore(command, builtIn, signal);
+      return performExplore(command, signal);
     case 'sweep':
       return performSweep(command, signal);
     case 'replay':
-      return performReplay(command, builtIn, signal);
+      return performReplay(command, signal);
     case 'shrink':
-      return performShrink(command, builtIn, signal);
+      return performShrink(command, signal);
     case 'export':
       return targets.performExport(findRun(command.run, command.results), command.workload);
     case 'pack':
       return performPack(command);
     case 'verify':
-      return performVerify(command, {
-        builtIn,
-        ...(command.target !== undefined && { named: await readTarget(command.target) }),
-      });
+      return performVerify(command, command.target === undefined ? null : await readTarget(command.target));
     case 'list':
-      print(list(await targetOf(command, builtIn)));
+      print(list(await targetOf(command)));
       return 0;
     case 'doctor':
-      return diagnose(print, signal);
+      return diagnose(command.target, print, signal);
     case 'clean':
       return clean({ force: command.force }, print);
     case 'help':
@@ -88,13 +84,11 @@ export async function perform(command: Command, builtIn: Target, signal: AbortSi
 /** @throws UsageError if the target lacks what the command asks for; BadFileError */
 async function targetOf(
   { command, target: file, backend, nodes, strictTiming }: Pick<Command, 'command'> & Partial<Choices>,
-  builtIn: Target,
   read = readTarget,
 ): Promise<Target> {
-  // The package judges the packs of its built-in target, but has no program to start for it.
-  if (IS_PACKAGED && file === undefined)
+  if (file === undefined)
     throw new UsageError(`${command} needs --target FILE; \`${PROGRAM} new\` writes one`);
-  const target = file === undefined ? builtIn : await read(file);
+  const target = await read(file);
   const { backends = ['containers'], nodesMin = 1 } = target;
   if (backend !== undefined && !backends.includes(backend))
     throw new UsageError(`this target runs only with --cluster ${backends.join(' or ')}`);
@@ -182,15 +176,10 @@ function entriesOf({ gate, scenarios }: Target): readonly GateEntry[] {
   return [...gate, ...others.map((scenario) => ({ scenario }))];
 }
 
-async function performExplore(
-  command: ExploreCommand,
-  builtIn: Target,
-  signal: AbortSignal,
-): Promise<number> {
+async function performExplore(command: ExploreCommand, signal: AbortSignal): Promise<number> {
   const options = { ...command, ...optionsOf(command.results, signal) };
-  if (command.target === undefined && (command.compose.length > 0 || IS_PACKAGED))
-    options.target = await drafted(options);
-  const { exitCode, explored } = await explore(await targetOf(options, builtIn, readCheckedTarget), options);
+  if (command.target === undefined) options.target = await drafted(options);
+  const { exitCode, explored } = await explore(await targetOf(options, readCheckedTarget), options);
   addToJson(explored);
   return exitCode;
 }
@@ -222,21 +211,21 @@ async function drafted(
   return file;
 }
 
-async function performReplay(command: ReplayCommand, builtIn: Target, signal: AbortSignal): Promise<number> {
+async function performReplay(command: ReplayCommand, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
-  const target = await targetOfRun(command, builtIn, readResults(directory));
+  const target = await targetOfRun(command, readResults(directory));
   const options = { ...optionsOf(command.results, signal), ...recordedIn(directory), target };
   return told(await runAndReport(options));
 }
 
-async function performShrink(command: ShrinkCommand, builtIn: Target, signal: AbortSignal): Promise<number> {
+async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promise<number> {
   const directory = findRun(command.run, command.results);
   const results = readResults(directory);
   const { verdict } = results;
   const failed = failedIn(results);
   if (verdict !== 'fail' || failed.length === 0)
     throw new UsageError(`only a failed run can be shrunk; the verdict of this one is ${verdict}`);
-  const target = await targetOfRun(command, builtIn, results);
+  const target = await targetOfRun(command, results);
   const resultsIn = path.join(path.resolve(command.results), `shrink-${newRunId()}`);
   const options = {
     ...optionsOf(command.results, signal),
@@ -252,7 +241,7 @@ async function performShrink(command: ShrinkCommand, builtIn: Target, signal: Ab
   if (shrunk.smallest === null) return exitCode;
   for (const step of shrunk.schedule.steps) print(`  ${oneLine(JSON.stringify(step))}`);
   const smallest = oneLine(path.relative(process.cwd(), shrunk.smallest.directory));
-  print(`${PROGRAM} replay ${smallest}${command.target === undefined ? '' : ` --target ${command.target}`}`);
+  print(`${PROGRAM} replay ${smallest} --target ${command.target}`);
   return exitCode;
 }
 
@@ -272,15 +261,15 @@ function list(target: Target): string {
  * must name the target.
  */
 async function targetOfRun(
-  { command, target }: ReplayCommand | ShrinkCommand,
-  builtIn: Target,
+  { command, target: file }: ReplayCommand | ShrinkCommand,
   results: Results,
 ): Promise<Target> {
-  if (isOfTarget(results) === (target !== undefined)) return targetOf({ command, target }, builtIn);
+  const target = file === undefined ? null : await targetOf({ command, target: file });
+  if (target?.name === results.target) return target;
+
+  const name = oneLine(results.target);
   throw new UsageError(
-    target === undefined
-      ? `${command} of an experiment needs --target FILE. A target runs code, so name one that you trust`
-      : `${command} of a scenario has no option --target`,
+    `${command} needs --target FILE for the target ${name}. A target runs code, so name one that you trust`,
   );
 }
 

@@ -5,17 +5,20 @@ import { connectEngine, describeEngineVersion, getEngineAddress } from '../backe
 import { FAULTS_IMAGE, ensureFaultsImage } from '../backends/docker/image.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import { addToJson } from '../core/util/json-output.ts';
-import { inCheckout, IS_PACKAGED } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { tryFaults } from './fault-trials.ts';
 import type { Diagnosis } from './fault-trials.ts';
-import { isEngineRequired } from './without-engine.ts';
+import { canRunOnProcesses, isEngineRequired } from './without-engine.ts';
 
 /** Without these the lab is of no use. Any other problem only makes some scenarios unsupported. */
 const ESSENTIALS = ['service', 'connection', 'partition', 'kill', 'clean-up'];
 
 /** @returns exit code: 0 when the lab can run, 3 when it cannot */
-export async function diagnose(print: (line: string) => void, signal: AbortSignal): Promise<number> {
+export async function diagnose(
+  targetFile: string | undefined,
+  print: (line: string) => void,
+  signal: AbortSignal,
+): Promise<number> {
   const checks: Diagnosis[] = [];
   addToJson({ checks });
   const report = (diagnosis: Diagnosis): void => {
@@ -23,12 +26,13 @@ export async function diagnose(print: (line: string) => void, signal: AbortSigna
     print(`${diagnosis.ok ? 'yes' : 'no '}  ${diagnosis.what.padEnd(18)} ${diagnosis.detail}`);
   };
 
-  if (!IS_PACKAGED)
+  const hasProcesses = await canRunOnProcesses(targetFile);
+  if (hasProcesses)
     report({ what: 'processes', ok: true, detail: `Node ${process.version}; run with --cluster processes` });
 
   const engine = await checkEngine(report);
   if (engine === null) {
-    if (IS_PACKAGED) return EXIT_CODES.error;
+    if (!hasProcesses) return EXIT_CODES.error;
     const ok = !isEngineRequired();
     report({
       what: 'gate',
@@ -67,8 +71,7 @@ async function checkCompose(report: (diagnosis: Diagnosis) => void, signal: Abor
     return true;
   } catch {
     signal.throwIfAborted();
-    const script = inCheckout(' (scripts/bootstrap/docker-engine.sh)');
-    const remedy = `install the docker command and its Compose plugin${script}`;
+    const remedy = 'install the docker command and its Compose plugin';
     report({ what: 'compose', ok: false, detail: `\`docker compose\` does not run; ${remedy}` });
     return false;
   }

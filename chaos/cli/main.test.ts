@@ -237,7 +237,7 @@ describe('a module as --target', () => {
     async () => {
       const target = ['--target', moduleOf("name: 'mine'")];
       const ran = await chaos('run', 'p2p-cut', '--cluster', 'simulated', '--seed', '1', '--json', ...target);
-      expect(JSON.parse(ran.output)).toMatchObject({ scenario: 'mine/p2p-cut', verdict: 'pass' });
+      expect(JSON.parse(ran.output)).toMatchObject({ target: 'mine', scenario: 'p2p-cut', verdict: 'pass' });
       await chaos('pack', 'latest', '--out', 'mine.tar.gz');
       expect((await chaos('verify', 'mine.tar.gz', ...target)).output).toContain('INTACT');
       expect((await chaos('verify', 'mine.tar.gz')).output).toContain('REFUSED');
@@ -248,7 +248,7 @@ describe('a module as --target', () => {
   it(
     'is refused without a name',
     async () => {
-      const { code, errors } = await chaos('list', '--target', moduleOf(''));
+      const { code, errors } = await chaos('list', '--target', moduleOf('name: undefined'));
       expect({ code, errors }).toEqual({
         code: 3,
         errors: expect.stringContaining('no target: default.name'),

@@ -7,13 +7,12 @@ import { parseCommand } from './cli.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import { isInterrupted, UncaughtError } from '../core/util/interrupt.ts';
 import { addToJson, chooseOutput, endOutput } from '../core/util/json-output.ts';
-import { IS_PACKAGED, PROGRAM } from '../core/util/program.ts';
+import { PROGRAM } from '../core/util/program.ts';
 import { perform } from './commands.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { KeyUnusableError } from '../pack/key.ts';
 import { prefixed } from '../report/text.ts';
 import { ResultsUnwritableError, RunUnreadableError } from '../core/run/run-directory.ts';
-import type { Target } from '../core/target.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { ScenarioUnsupportedError } from '../core/lab.ts';
 import { BadFileError } from '../core/util/files.ts';
@@ -36,18 +35,28 @@ const KNOWN = [
   ScenarioUnsupportedError,
 ];
 
-/** Performs the command in `process.argv`, and ends the process. @param builtIn the target when no --target is given */
-export async function main(builtIn: Target): Promise<never> {
+export interface MainOptions {
+  /** Printed after the error if the machine lacks a container engine or an image. Default: nothing. */
+  readonly setupAdvice?: string;
+}
+
+/**
+ * Runs the lab's command line, and ends the process with the command's exit code.
+ *
+ * @example
+ * await main(['--default-target', 'target.ts', ...process.argv.slice(2)]);
+ */
+export async function main(args: readonly string[], { setupAdvice }: MainOptions = {}): Promise<never> {
   // On a large machine, V8 lets the heap grow to four times what is alive before it collects.
   setFlagsFromString('--heap-growing-percent=30');
-  const args = process.argv.slice(2);
   chooseOutput(args);
   const { signal, isSignalled } = watchForInterruptions();
   try {
     const command = parseCommand(args, () => randomInt(0x1_0000_0000));
-    const exitCode = await (args.some((word) => word.startsWith('--cluster')) || IS_PACKAGED
-      ? perform(command, builtIn, signal)
-      : withFallback(command, builtIn, (chosen) => perform(chosen, builtIn, signal)));
+    const isBackendChosen = args.some((word) => word.startsWith('--cluster'));
+    const exitCode = await (isBackendChosen
+      ? perform(command, signal)
+      : withFallback(command, (chosen) => perform(chosen, signal)));
     if (signal.reason instanceof UncaughtError) return await leave(EXIT_CODES.error);
     // Some commands go on to their end after a signal. The script that called them must still stop.
     return await leave(isSignalled() && exitCode === EXIT_CODES.pass ? EXIT_CODES.interrupted : exitCode);
@@ -58,6 +67,8 @@ export async function main(builtIn: Target): Promise<never> {
       addToJson({ error: text });
       // An error may quote the files of a stranger's run.
       console.error(prefixed('chaos: ', text));
+      if (error instanceof BackendUnavailableError && setupAdvice !== undefined)
+        console.error(prefixed('chaos: ', setupAdvice));
     }
     return leave(isInterrupted(signal) ? EXIT_CODES.interrupted : EXIT_CODES.error);
   }

@@ -73,10 +73,8 @@ it('show a read that succeeded after the last fault, however late, and are judge
   expect(readFileSync(path.join(directory, 'history.jsonl'), 'utf8').match(/still loading/g)).toHaveLength(
     99,
   );
-  expect(results).toMatchObject({ scenario: 'shop/kill', verdict: 'pass' });
-  expect(
-    (await judgeAgain(directory, { builtIn: targetOf(fakeTarget(() => undefined)) })).differences,
-  ).toEqual([]);
+  expect(results).toMatchObject({ target: 'shop', scenario: 'kill', verdict: 'pass' });
+  expect((await judgeAgain(directory, null)).differences).toEqual([]);
 });
 
 function run(

@@ -5,7 +5,6 @@ import { BadFileError, importModule, Name } from './util/files.ts';
 
 const Method = z.custom((value) => typeof value === 'function', 'must be a function');
 const List = z.array(z.unknown());
-/** It needs a name, so that its runs cannot pass for those of the built-in target. */
 const Module = z.object({
   default: z.object({
     name: Name,

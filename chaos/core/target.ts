@@ -8,8 +8,8 @@ import type { Scenario } from './scenario/scenario.ts';
 import type { TargetSchema } from './scenario/target-schema.ts';
 
 export interface Target extends TargetSchema, TargetTexts {
-  /** as results name it; absent only in the program's built-in target, so that no other can pass for it */
-  readonly name?: string;
+  /** Names the target in its results. Anybody can choose any name, so `verify` does not trust it: see `hasFixedGate`. */
+  readonly name: string;
   /** the columns of the gate's table: promises, or the names of checkers */
   readonly properties: readonly string[];
 
@@ -17,6 +17,14 @@ export interface Target extends TargetSchema, TargetTexts {
   readonly gate: readonly GateEntry[];
   /** those that `run` finds by name and `list` prints; default: those of the gate */
   readonly scenarios?: ReadonlyMap<string, Scenario>;
+  /**
+   * Whether `verify` compares a pack under this target's name with these scenarios: their checkers, their steps, and
+   * whether any is missing. The gate must then run each scenario once, all with one seed and one number of nodes.
+   * Default: false, and `verify` takes the claims of each run from the pack.
+   */
+  readonly hasFixedGate?: boolean;
+  /** Whether results leave out the diagnosis, which looks for errors in the nodes' logs. Default: false. */
+  readonly omitsDiagnosis?: boolean;
   /** default: only containers */
   readonly backends?: readonly LabBackend[];
   /** the least that a user may ask for; default 1 */
@@ -29,6 +37,8 @@ export interface Target extends TargetSchema, TargetTexts {
   createSummarizer?(nodes: readonly string[]): ScenarioSummarizer;
   /** The code that names it in a test that `explore` writes, such as `Lab.target('t.yml')`. null: no test. */
   builderOf?(nodes: number | null, backend: LabBackend): string | null;
+  /** The names that the code of `builderOf` needs besides `Lab`, with the package that exports each. */
+  readonly builderImports?: Readonly<Record<string, string>>;
   /** the claims that its file states, without the defaults of its workloads */
   readonly stated?: readonly string[];
   /** a command of the user's is among its workloads, and may run the tests that the lab writes */
@@ -65,7 +75,7 @@ export interface GateEntry {
   readonly cluster?: string;
   /** only this backend's gate has it; default: all */
   readonly backend?: LabBackend;
-  /** The quick gate has this entry too. Only the built-in target has a quick gate. */
+  /** The quick gate has this entry too. It is the gate that runs for a `--default-target`. */
   readonly quick?: boolean;
 }
 

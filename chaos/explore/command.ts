@@ -26,7 +26,7 @@ import type { Frame, Subject } from './written.ts';
 import { LAB, FAULT } from '../core/history/events.ts';
 
 export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | 'seed'> {
-  /** the target's file; absent: it is the built-in one */
+  /** the target's file; absent: the command drafts one */
   readonly target?: string | undefined;
   readonly budgetMs: number;
   /** default: all */
@@ -194,9 +194,10 @@ function subjectOf(target: Target, { target: file, nodes, backend }: Options) {
     cluster: backend === 'containers' ? null : backend,
   });
   return {
-    name: target.name ?? 'explored',
+    name: target.name,
     flags: flags.flatMap(([name, value]) => (value === null ? [] : `--${name} ${value}`)),
     builder: target.builderOf?.(nodes, backend) ?? null,
+    builderImports: target.builderImports,
     hasCommand: target.hasCommand,
   };
 }

@@ -33,6 +33,8 @@ export interface Subject {
   readonly builder: string | null;
   /** see `Target` */
   readonly hasCommand?: boolean | undefined;
+  /** see `Target` */
+  readonly builderImports?: Target['builderImports'] | undefined;
 }
 
 export function scenarioText(name: string, { steps, words, seed }: Script, frame: Frame): string {
@@ -80,7 +82,7 @@ export function code(value: unknown): string {
 function testText(
   found: Found,
   frame: Frame,
-  { builder, hasCommand }: Subject & { builder: string },
+  { builder, builderImports = {}, hasCommand }: Subject & { builder: string },
   isTypeScript: boolean,
 ): string {
   const { checker: claim, steps, words, seed, repeated } = found;
@@ -99,7 +101,7 @@ function testText(
     isTypeScript ? `import { ${name} } from '${from}';` : `const { ${name} } = require('${from}');`;
   const imports = [
     importOf('Lab', 'aethel-chaos'),
-    ...(/(?<=\.use\()\w+/.exec(builder) ?? []).map((plugin) => importOf(plugin, `aethel-chaos/${plugin}`)),
+    ...Object.entries(builderImports).map(([name, from]) => importOf(name, from)),
     isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
   ];
   const skipping = `// The target's command may run this file too.\n(process.env.LAB_ID ? test.skip : test)`;

@@ -3,12 +3,12 @@ import { randomUUID } from 'node:crypto';
 import { existsSync, realpathSync, statSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';
 import path from 'node:path';
+import type { Target } from '../core/target.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import { oneLine } from '../report/text.ts';
 import { findRun, readRunOrGate } from '../core/run/run-directory.ts';
 import { unjudgedIn } from './judge-again.ts';
-import type { Targets } from './judge-again.ts';
 import { loadKey } from './key.ts';
 import { PackRefusedError } from './open.ts';
 import { renderVerified } from './text.ts';
@@ -26,7 +26,7 @@ export interface PackOptions {
 export interface VerifyOptions {
   readonly pack: string;
   readonly trust: string | null;
-  /** only a pack with all scenarios of the built-in target's gate passes */
+  /** only a pack with all scenarios of the target's fixed gate passes */
   readonly needsWholeGate: boolean;
 }
 
@@ -55,12 +55,12 @@ export async function performPack(command: PackOptions): Promise<number> {
 
 export async function performVerify(
   { pack, trust, needsWholeGate }: VerifyOptions,
-  targets: Targets,
+  target: Target | null,
 ): Promise<number> {
   if (!existsSync(pack)) throw new UsageError(`there is no file ${pack}`);
   try {
-    const verified = await verifyPack(pack, trust, targets);
-    process.stdout.write(renderVerified(verified, trust !== null, targets.builtIn));
+    const verified = await verifyPack(pack, trust, target);
+    process.stdout.write(renderVerified(verified, trust !== null, target));
     const isTooLittle = needsWholeGate && !verified.isWholeGate;
     if (isTooLittle) console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');
     // A run that ended early may be a failed run that the packer has cut. A script must not take that for a pass.

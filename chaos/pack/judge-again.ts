@@ -8,7 +8,7 @@ import type { CheckResult } from '../core/checker.ts';
 import { readHistory } from '../core/history/read.ts';
 import type { Properties } from '../core/history/properties.ts';
 import { Name } from '../core/util/files.ts';
-import { isOfTarget, scenariosIn } from '../core/run/results.ts';
+import { scenariosIn } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { judging } from '../workloads/custom/index.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
@@ -31,31 +31,23 @@ export interface Judgement {
   readonly differences: readonly string[];
 }
 
-/** Whose checkers judge a run. */
-export interface Targets {
-  /** for runs that name no target */
-  readonly builtIn: Target;
-  /** for the others; default: the checkers that every target file has */
-  readonly named?: TargetSchema;
-}
-
-/** Throws RunUnreadableError. */
-export async function judgeAgain(
-  directory: string,
-  { builtIn, named = ANY_TARGET }: Targets,
-): Promise<Judgement> {
+/**
+ * @param known the verifier's own copy of a target. It applies only if the run has its name. Any other run gets the
+ *   checkers that every target file has
+ * @throws RunUnreadableError
+ */
+export async function judgeAgain(directory: string, known: Target | null): Promise<Judgement> {
   const results = readResults(directory);
   const { proofs } = readEvidence(directory);
   const { interrupted, cleanUp } = results;
   const file = path.join(directory, FILES.history);
-  const shipped = shippedAs(results, builtIn);
-  const again = await readAgain(file, results, isOfTarget(results) ? named : builtIn).catch(
-    (error: unknown) => {
-      if (error instanceof HistoryUnreadableError)
-        throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
-      throw error;
-    },
-  );
+  const target = known?.name === results.target ? known : null;
+  const shipped = shippedAs(results, target);
+  const again = await readAgain(file, results, target ?? ANY_TARGET).catch((error: unknown) => {
+    if (error instanceof HistoryUnreadableError)
+      throw new RunUnreadableError(`${FILES.history}: ${error.message}`);
+    throw error;
+  });
   const { checks, faults } = again;
   const aborts = results.aborts.map(readAbort);
   const isUnsupported = aborts.some(({ kind }) => kind === 'unsupported');
@@ -73,10 +65,10 @@ export async function judgeAgain(
     differences: [
       ...differencesOfHistory(again, results),
       ...differencesOfName(results),
-      ...(shipped === undefined
+      ...(target === null || shipped === undefined
         ? []
         : differencesOfSteps(directory, { ...results, verdict }, again, {
-            target: builtIn,
+            target,
             scenario: shipped,
           })),
       ...differencesOfProperties(propertiesOf(again.begun[0]), results, shipped),
@@ -204,13 +196,10 @@ function differencesOfBackend({ backend, environment }: Results): readonly strin
   return [`it names ${backend} and ${hadEngine ? 'a' : 'no'} container engine`];
 }
 
-/** An experiment chooses its own claims. It is named `target/experiment`, so it cannot pass for a scenario. */
+/** `verify` prints both names, so neither may contain text that reads as a result or as another target's name. */
 function differencesOfName({ scenario, target }: Results): readonly string[] {
-  if (target === undefined) return [];
-  const names = scenario.split('/');
-  const isNamed =
-    names.length === 2 && names[0] === target && names.every((name) => Name.safeParse(name).success);
-  return isNamed ? [] : [`it is not named as an experiment of ${target}`];
+  const areNames = [scenario, target].every((name) => Name.safeParse(name).success);
+  return areNames ? [] : ['its scenario or its target has an invalid name'];
 }
 
 function differencesOfChecks(written: Results['checks'], found: readonly CheckResult[]): readonly string[] {

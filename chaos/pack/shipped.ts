@@ -1,6 +1,6 @@
 /** A run that passed under the name of a shipped scenario must have played that scenario's steps. */
 import { isDeepStrictEqual } from 'node:util';
-import { isOfTarget, scenariosIn } from '../core/run/results.ts';
+import { scenariosIn } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { readRunPlan } from '../core/run/run-directory.ts';
@@ -13,10 +13,17 @@ import type { Target } from '../core/target.ts';
 /** The times of a history are rounded. */
 const ROUNDING_MS = 1;
 
-/** What the lab ships under the names that this run has. */
-export function shippedAs(results: Results, { scenarios, gate }: Target): Scenario | undefined {
+/** Whether these results claim to be of the verifier's target, and that target fixes what they must contain. */
+export function isOfFixedGate(results: Pick<Results, 'target'>, known: Target | null): known is Target {
+  return known?.name === results.target && known.hasFixedGate === true;
+}
+
+/** What the verifier's target ships under the names that this run has. */
+export function shippedAs(results: Results, known: Target | null): Scenario | undefined {
+  if (!isOfFixedGate(results, known)) return undefined;
+
+  const { scenarios, gate } = known;
   const played = scenariosIn(results).map(({ name }) => scenarios?.get(name));
-  if (isOfTarget(results)) return undefined;
   if (results.chapters !== undefined)
     return played.every((one) => one !== undefined) ? inChapters(results.scenario, played) : undefined;
   // The cluster may have failed before its first chapter.

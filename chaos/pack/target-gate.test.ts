@@ -12,6 +12,7 @@ import { scheduled } from '../core/scenario/scheduled.ts';
 import type { Target } from '../core/target.ts';
 import { runGateAndReport } from '../report/write.ts';
 import { loadKey } from './key.ts';
+import { PackRefusedError } from './open.ts';
 import { renderVerified } from './text.ts';
 import { verifyPack } from './verify.ts';
 import { writePack } from './write.ts';
@@ -62,14 +63,35 @@ describe('the pack of the gate of a target', () => {
 });
 
 describe('the pack of an experiment', () => {
-  it.each(['halves', 'etcd/calm', 'db/calm on 5 containers  PASS'])('named %j is refused', async (name) => {
+  it.each(['etcd/calm', 'calm on 5 containers  PASS'])('named %j is refused', async (name) => {
     const [{ directory, results }] = (await gateOf([])).attempts as [Attempt];
     for (const file of readdirSync(directory).map((one) => path.join(directory, one)))
-      writeFileSync(file, readFileSync(file, 'utf8').replaceAll('db/calm', name));
+      writeFileSync(file, readFileSync(file, 'utf8').replaceAll('"calm"', `"${name}"`));
     await expect(verifiedPack(directory, { ...results, run: results.runId })).rejects.toThrow(
-      'not named as an experiment of db',
+      'has an invalid name',
     );
   });
+
+  it('is shown under the name of its own target, even if it has the name of one of our scenarios', async () => {
+    const { directory, results } = await gateOf([], { gate: [{ scenario: experiment('p2p-cut') }] });
+    const verified = await verifiedPack(directory, { ...results, run: results.gateId });
+
+    expect(verified.isWholeGate).toBe(false);
+    expect(renderVerified(verified, true, LATTICE)).toMatch(/db\/p2p-cut on .* the packer's own claims/);
+  });
+
+  it.each(['p2p-cut', 'calm'])(
+    'is refused if its target takes our name, with the scenario %s',
+    async (name) => {
+      const impostor = { name: LATTICE.name, hasFixedGate: true, gate: [{ scenario: experiment(name) }] };
+      const { directory, results } = await gateOf([], impostor);
+
+      expect(results.verdict).toBe('pass');
+      await expect(verifiedPack(directory, { ...results, run: results.gateId })).rejects.toThrow(
+        PackRefusedError,
+      );
+    },
+  );
 
   it('says that the packer chose the claims, and prints them on one line', async () => {
     const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), false, LATTICE);
@@ -89,7 +111,7 @@ async function verifiedGate(breaks: readonly string[], forge = (_honest: GateRes
 async function verifiedPack(directory: string, packed: Parameters<typeof writePack>[1]) {
   const pack = path.join(newDirectory(), 'pack');
   writePack(directory, packed, loadKey(`${pack}.pem`), pack);
-  return verifyPack(pack, null, { builtIn: LATTICE });
+  return verifyPack(pack, null, LATTICE);
 }
 
 /** A system whose node crashes in the experiment `crash`. */
@@ -120,8 +142,8 @@ function experiment(name: string): Scenario {
   return { ...scheduled({ name, says: 'it stays up', steps: () => [] }), seed: name.length };
 }
 
-function gateOf(breaks: readonly string[]): Promise<Gate> {
+function gateOf(breaks: readonly string[], changes: Partial<Target> = {}): Promise<Gate> {
   const { signal } = new AbortController();
   const options = { backend: 'containers', nodes: null, seed: 1, resultsIn: newDirectory(), signal } as const;
-  return runGateAndReport({ ...options, target: targetOf(breaks) });
+  return runGateAndReport({ ...options, target: { ...targetOf(breaks), ...changes } });
 }

@@ -1,17 +1,16 @@
 /** What `verify` prints about a pack that it has not refused. No line may begin with free text from the pack. */
-import { isOfTarget } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import { oneLine, table } from '../report/text.ts';
 import type { Target } from '../core/target.ts';
 import { unjudgedIn } from './judge-again.ts';
-import { shippedAs } from './shipped.ts';
+import { isOfFixedGate, shippedAs } from './shipped.ts';
 import type { Verified } from './verify.ts';
 
 /** @param isTrusted the reader has named the signer's fingerprint */
 export function renderVerified(
   { manifest, signer, runs, missing, scope }: Verified,
   isTrusted: boolean,
-  builtIn: Target,
+  target: Target | null,
 ): string {
   const { run, verdict, commit, dirty, packedAt, files } = manifest;
   const about = [
@@ -29,11 +28,11 @@ export function renderVerified(
     ...table(
       ['judged again', 'verdict', 'claims', 'calls ok', ''],
       runs.map(({ results, checks, known }) => [
-        `${results.scenario} on ${results.nodes.length} ${results.backend}`,
+        `${describeScenario(results, target)} on ${results.nodes.length} ${results.backend}`,
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
         String(results.calls.ok),
-        remarkOn(results, known?.breaks ?? [], builtIn),
+        remarkOn(results, known?.breaks ?? [], target),
       ]),
     ),
     ...(missing.length === 0
@@ -69,7 +68,12 @@ function linesOfEarly(runs: Verified['runs']): readonly string[] {
   ];
 }
 
-function remarkOn(results: Results, breaks: readonly string[], builtIn: Target): string {
-  if (!isOfTarget(results)) return shippedAs(results, builtIn) ? '' : "the packer's own scenario";
+/** The scenario of another target is shown with that target's name, so that it cannot pass for one of the verifier's. */
+function describeScenario(results: Results, target: Target | null): string {
+  return isOfFixedGate(results, target) ? results.scenario : `${results.target}/${results.scenario}`;
+}
+
+function remarkOn(results: Results, breaks: readonly string[], target: Target | null): string {
+  if (isOfFixedGate(results, target)) return shippedAs(results, target) ? '' : "the packer's own scenario";
   return `the packer's own claims${breaks.length === 0 ? '' : `; known to break ${breaks.join(', ')}`}`;
 }

@@ -223,6 +223,7 @@ describe('the pack of a gate', () => {
     const gate: GateResults = {
       version: 1,
       gateId: 'run-1',
+      target: results.target,
       backend,
       nodes: nodes.length,
       seed,
@@ -381,7 +382,7 @@ async function honestRun(): Promise<Record<string, string>> {
     aborts: [],
   };
   write(draft);
-  const { checks } = await judgeAgain(directory, { builtIn: LATTICE });
+  const { checks } = await judgeAgain(directory, LATTICE);
   const { verdict, reasons } = verdictOf({
     checks,
     proofs: PROOFS,
@@ -422,7 +423,7 @@ function packed(
 }
 
 function verify(file: string, trusted: string | null): Promise<Verified> {
-  return verifyPack(file, trusted, { builtIn: LATTICE });
+  return verifyPack(file, trusted, LATTICE);
 }
 
 function render(verified: Verified, isTrusted: boolean): string {

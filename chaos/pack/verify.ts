@@ -13,21 +13,22 @@ import type { GateResults, GateScope, Known, Results } from '../core/run/results
 import { FILES, readGate } from '../core/run/run-directory.ts';
 import { comparedWith, verdictOfGate } from '../core/run/verdict.ts';
 import { gateOn } from '../core/target.ts';
+import type { Target } from '../core/target.ts';
 import { judgeAgain } from './judge-again.ts';
-import type { Judgement, Targets } from './judge-again.ts';
-import { shippedAs } from './shipped.ts';
+import type { Judgement } from './judge-again.ts';
+import { isOfFixedGate, shippedAs } from './shipped.ts';
 import type { Manifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './open.ts';
 import type { Opened } from './open.ts';
 
-/** `known` is set only in the gate of a target. */
+/** `known` is never set in a fixed gate. */
 type Judged = Judgement & { readonly known?: Known | undefined };
 
 export interface Verified extends Opened {
   readonly runs: readonly Judged[];
-  /** the scenarios that our gate lacks, as a quick one does; empty for a single run and for a target */
+  /** the scenarios that the pack of a fixed gate lacks, as a quick one does; empty for any other pack */
   readonly missing: readonly string[];
-  /** false also for a single run and for a target */
+  /** false also for a single run, and for a gate that the verifier's target does not fix */
   readonly isWholeGate: boolean;
   /** Which gate the packer has recorded. It is `unrecorded` in packs of older labs, and null for a single run. */
   readonly scope: GateScope | 'unrecorded' | null;
@@ -35,8 +36,16 @@ export interface Verified extends Opened {
 
 type Judgements = Pick<Verified, 'runs' | 'missing' | 'isWholeGate' | 'scope'>;
 
-/** @param trusted the fingerprint of the key that must have signed it; null: any. Throws PackRefusedError. */
-export async function verifyPack(file: string, trusted: string | null, targets: Targets): Promise<Verified> {
+/**
+ * @param trusted the fingerprint of the key that must have signed it; null: any
+ * @param target see `judgeAgain`
+ * @throws PackRefusedError
+ */
+export async function verifyPack(
+  file: string,
+  trusted: string | null,
+  target: Target | null,
+): Promise<Verified> {
   const scratch = makeScratchDirectory('pack');
   const directory = path.join(scratch, 'pack');
   try {
@@ -49,24 +58,26 @@ export async function verifyPack(file: string, trusted: string | null, targets: 
           `(packed ${manifest.packedAt} from ${manifest.commit ?? 'no commit'})`,
       );
     // Files from outside may make a reader or a checker throw anything. That is a refusal, not a crash.
-    const judged = await judgeAll(directory, manifest, targets).catch((error: unknown) => {
+    const judged = await judgeAll(directory, manifest, target).catch((error: unknown) => {
       throw error instanceof PackRefusedError ? error : refusal(errorMessage(error));
     });
     const differing = judged.runs.find(({ differences }) => differences.length > 0);
     if (differing === undefined) return { manifest, signer, ...judged };
     const { results, differences } = differing;
-    throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}`);
+    const hint =
+      target?.name === results.target ? '' : '. If its target has checkers of its own, name it with --target';
+    throw refusal(`judged again, ${results.scenario} has another result: ${differences.join('; ')}${hint}`);
   } finally {
     removeLabDirectory(scratch);
   }
 }
 
-async function judgeAll(directory: string, manifest: Manifest, targets: Targets): Promise<Judgements> {
+async function judgeAll(directory: string, manifest: Manifest, target: Target | null): Promise<Judgements> {
   const below = readdirSync(directory, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map(({ name }) => name);
-  if (!existsSync(path.join(directory, FILES.history))) return judgeGate(directory, manifest, below, targets);
-  const run = await judgeOne(directory, manifest, below, targets);
+  if (!existsSync(path.join(directory, FILES.history))) return judgeGate(directory, manifest, below, target);
+  const run = await judgeOne(directory, manifest, below, target);
   return { runs: [run], missing: [], isWholeGate: false, scope: null };
 }
 
@@ -74,10 +85,10 @@ async function judgeOne(
   directory: string,
   manifest: Manifest,
   [spare]: readonly string[],
-  targets: Targets,
+  target: Target | null,
 ): Promise<Judgement> {
   if (spare !== undefined) throw new PackRefusedError(`${spare} is not part of a run`);
-  const judgement = await judgeAgain(directory, targets);
+  const judgement = await judgeAgain(directory, target);
   const { runId, environment } = judgement.results;
   if (runId !== manifest.run) throw new PackRefusedError(`its manifest names another run, ${manifest.run}`);
   checkSource(manifest, environment);
@@ -89,7 +100,7 @@ async function judgeGate(
   directory: string,
   manifest: Manifest,
   below: readonly string[],
-  targets: Targets,
+  target: Target | null,
 ): Promise<Judgements> {
   const gate = readGate(directory);
   if (gate.gateId !== manifest.run)
@@ -104,11 +115,11 @@ async function judgeGate(
   const judgements: Judged[] = [];
   for (const [i, { known, isRepeated, ...one }] of gate.runs.entries()) {
     const place = path.join(directory, one.directory);
-    const judgement = same(await judgeAgain(place, targets), one.verdict);
+    const judgement = same(await judgeAgain(place, target), one.verdict);
     const { results } = judgement;
     if (
       !isDeepStrictEqual(toldByGate(results, one.directory), one) ||
-      !belongsTo(gate, results, known, targets)
+      !belongsTo(gate, results, known, target)
     )
       throw new PackRefusedError(`the gate disagrees with the run ${one.directory}`);
     if (!hasSourceOf(gate, results))
@@ -121,17 +132,17 @@ async function judgeGate(
   }
   const runs = judgements.map(({ results }) => results);
   checkOnce(runs.map(({ runId }) => runId));
-  checkNodes(gate, runs);
+  checkNodes(gate, runs, isOfFixedGate(gate, target));
   const worst = gate.verdict === 'interrupted' ? 'interrupted' : verdictOfGate(gate);
   if (gate.verdict !== worst || manifest.verdict !== worst)
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
   const { scope = 'unrecorded' } = gate;
   // A target may list one experiment several times, and only its own file says which ones make up its gate.
-  if (gate.target !== undefined) return { runs: judgements, missing: [], isWholeGate: false, scope };
+  if (!isOfFixedGate(gate, target)) return { runs: judgements, missing: [], isWholeGate: false, scope };
   const counted = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
   checkOnce(counted.map(({ scenario }) => scenario));
   const played = counted.flatMap(scenariosIn).map(({ name }) => name);
-  const all = gateOn(targets.builtIn, gate.backend).map(({ scenario }) => scenario.name);
+  const all = gateOn(target, gate.backend).map(({ scenario }) => scenario.name);
   const lacking = all.filter((name) => !played.includes(name));
   // The recorded scope is only the packer's word, so the scenarios in the pack must bear it out.
   const isWholeGate = lacking.length === 0 && scope !== 'quick';
@@ -148,12 +159,12 @@ function belongsTo(
   gate: GateResults,
   results: Results,
   known: Known | undefined,
-  { builtIn }: Targets,
+  target: Target | null,
 ): boolean {
   if (results.backend !== gate.backend || results.target !== gate.target) return false;
-  // A user's scenario chooses its own checkers, so it cannot be part of our gate.
-  if (gate.target === undefined)
-    return known === undefined && results.seed === gate.seed && shippedAs(results, builtIn) !== undefined;
+  // A user's scenario chooses its own checkers, so it cannot be part of a fixed gate.
+  if (isOfFixedGate(gate, target))
+    return known === undefined && results.seed === gate.seed && shippedAs(results, target) !== undefined;
   return known === undefined || comparedWith(known.breaks, results).verdict === known.verdict;
 }
 
@@ -162,12 +173,12 @@ function hasSourceOf({ environment: gate }: GateResults, { environment: run }: R
   return run.commit === gate.commit && (gate.dirty || !run.dirty);
 }
 
-/** Our gate gives every run the same number of nodes. The gate of a target names its largest run. */
-function checkNodes(gate: GateResults, runs: readonly Results[]): void {
+/** A fixed gate gives every run the same number of nodes. Any other gate names its largest run. */
+function checkNodes(gate: GateResults, runs: readonly Results[], isFixed: boolean): void {
   // A run whose cluster did not start has neither nodes nor checks.
   const started = runs.filter(({ nodes, checks }) => nodes.length > 0 || checks.length > 0);
   const counts = started.map(({ nodes }) => nodes.length);
-  const compared = gate.target === undefined ? counts : [Math.max(0, ...counts)];
+  const compared = isFixed ? counts : [Math.max(0, ...counts)];
   const other = compared.find((count) => count !== gate.nodes);
   if (other !== undefined)
     throw new PackRefusedError(`the gate says ${gate.nodes} nodes, and a run has ${other}`);

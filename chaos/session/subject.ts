@@ -7,7 +7,6 @@ import { importTarget, isTargetModule } from '../core/target-module.ts';
 import type { Target } from '../core/target.ts';
 import { extend } from '../workloads/custom/index.ts';
 import type { Hosted } from '../workloads/custom/module.ts';
-import { IS_PACKAGED } from '../core/util/program.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { targetOf } from '../compose/open.ts';
@@ -44,7 +43,6 @@ export async function subjectOf(
   stableMs?: number,
 ): Promise<Subject> {
   const { subject, use, scale = {}, backend = 'containers', isShared = false } = request;
-  if (IS_PACKAGED && backend !== 'containers') throw new TypeError('the package runs only containers');
   if (isShared && ('plugin' in (use ?? {}) || ('target' in subject && isTargetModule(subject.target))))
     throw new TypeError('a plug-in cannot be shared');
   if (use !== undefined && 'plugin' in use) {

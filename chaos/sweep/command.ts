@@ -45,7 +45,7 @@ const EXCEPT = {
 /** Also returns after an interruption. @throws UsageError, BadFileError, BackendUnavailableError */
 export async function sweep(target: Target, options: SweepOptions): Promise<Swept> {
   const { nodes, signal, progress, resume, only, shard: { index, count } = { index: 1, count: 1 } } = options;
-  const name = target.name ?? 'project';
+  const { name } = target;
   const earlier = resume === undefined ? null : readState(resume, name);
   const budgetMs =
     options.duration === undefined ? Infinity : Number(options.duration) || Duration.parse(options.duration);

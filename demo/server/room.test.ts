@@ -52,7 +52,7 @@ describe('the control room on real nodes', () => {
       await expect(room.execute({ do: 'tour' })).rejects.toThrow(RoomRefusal);
       await seen(() => room.view.tour?.running === false, 3 * BUDGET_MS);
       expect(room.view.tour?.steps).toMatchObject(TOUR_STEPS.map((name) => ({ name, state: 'pass' })));
-      const { runs } = await verifyPack(room.pack ?? '', null, { builtIn: LATTICE });
+      const { runs } = await verifyPack(room.pack ?? '', null, LATTICE);
       expect(runs.map(({ results }) => results.verdict)).toEqual(['pass']);
       await seen(() => room.view.books?.isClosed === false);
       expect(faultsInForce(room.view)).toEqual([]);
@@ -149,7 +149,7 @@ describe('the control room on real nodes', () => {
       expect(room.view.books?.sites.map(({ isPaying }) => isPaying)).toEqual([false, true]);
       expect(room.view.books?.sites[0]?.longestPauseMs).toBeGreaterThan(2_000);
       await room.execute({ do: 'audit' });
-      const { runs } = await verifyPack(room.pack ?? '', null, { builtIn: LATTICE });
+      const { runs } = await verifyPack(room.pack ?? '', null, LATTICE);
       expect(runs.flatMap(({ checks }) => checks.filter(({ verdict }) => verdict === 'fail'))).toEqual([]);
       expect(faultsInForce(room.view)).toEqual([]);
     },

@@ -6,6 +6,8 @@ import { ALL_PAIRS } from './scenarios.ts';
 export default {
   ...LATTICE,
   name: 'all-pairs',
+  // `verify` would compare with `scenarios`, which are those of the ordinary gate.
+  hasFixedGate: false,
   gate: ALL_PAIRS.map((scenario) => ({ scenario })),
   // Only containers have clocks and disks of their own.
   backends: ['containers'],

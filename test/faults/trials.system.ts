@@ -3,7 +3,7 @@
  * clients write. `heal` throws unless both are proven. What this engine does not support is skipped.
  */
 import { Lab } from 'aethel-chaos';
-import { lattice } from 'aethel-chaos/lattice';
+import { lattice } from 'aethel-gate';
 import { connectEngine, removeRun } from '../../chaos/backends/docker/engine.ts';
 import { ensureFaultsImage } from '../../chaos/backends/docker/image.ts';
 import { Disks } from '../../chaos/backends/docker/disks.ts';

@@ -1,5 +1,5 @@
 /** One real release, and each of its files as users get it. Needs a Docker engine and npm's registry. */
-import { chmodSync, copyFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { VERSION } from '../../node/version.ts';
@@ -130,14 +130,25 @@ describe('the release', () => {
     expect(rendered).toBe(await render(path.join(ROOT, 'kubernetes/chart')));
   });
 
-  it('has a lab without the node, which verifies packs and offers only what works there', async () => {
-    expect(project.read('node_modules/aethel-chaos/package.json')).not.toMatch(/libp2p|lmdb|express/);
+  it('has a lab without the node, the simulator and the gate, which verifies their packs only with their target', async () => {
+    const lab = path.join(project.directory, 'node_modules/aethel-chaos');
+    expect(read(lab, 'package.json')).not.toMatch(/libp2p|lmdb|express|sodium|multiformats/);
+    // esbuild names each source file of a bundle in a comment.
+    const sources = globSync('*.{js,mjs}', { cwd: lab }).flatMap(
+      (file) => read(lab, file).match(/(?<=^\/\/ )\S+\.ts$/gm) ?? [],
+    );
+    expect(sources).toContain('chaos/cli/cli.ts');
+    expect(sources.filter((file) => !file.startsWith('chaos/'))).toEqual([]);
+
     copyFileSync(simulatedPack(), path.join(project.directory, 'pack.tar.gz'));
-    expect(await project.start('aethel-chaos verify pack.tar.gz').ended).toMatchObject({ code: 2 });
+    expect(await project.start('aethel-chaos verify pack.tar.gz').ended).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/REFUSED.*name it with --target/),
+    });
     const { code, stderr } = await project.start('aethel-chaos run').ended;
     expect([code, stderr]).toEqual([3, expect.stringContaining('needs --target')]);
     const help = await project.succeeds('aethel-chaos --help; aethel-chaos help run');
-    expect(help.stdout).not.toMatch(/--cluster|ledger/);
+    expect(help.stdout).not.toMatch(/lattice|ledger/i);
   });
 
   it('has a lab that refuses an old Node', async () => {
@@ -218,7 +229,7 @@ it.concurrent.each(['SIGINT', 'SIGKILL'])('leaves nothing of the lab when jest g
 it.concurrent.each(['node16', 'preserve'])('has sound declarations for --module %s', async (module) => {
   project.write(
     `cjs/${module}.ts`,
-    `${project.read('cjs/lattice.test.ts')}\n// @ts-expect-error\nLab.compose(1);`,
+    `${project.read('cjs/crash.test.ts')}\n// @ts-expect-error\nLab.compose(1);`,
   );
   const { code, stdout } = await project.start(`${TSC} --noEmit --module ${module} cjs/${module}.ts`).ended;
   expect({ code, stdout }).toEqual({ code: 0, stdout: '' });

@@ -96,10 +96,10 @@ it('finds no fault with an engine that answers, or with an address that is not s
   expect(await troubleWithDockerHost({ DOCKER_HOST: '' })).toBeNull();
 });
 
-it('has a way out, and the backend without an engine, where DOCKER_HOST says nothing', async () => {
+it('has a way out where DOCKER_HOST says nothing', async () => {
   const { what, wayOut } = await troubleHere({});
   expect(what).toMatch(/^no Docker engine: /);
-  expect(wayOut).toContain('--cluster processes');
+  expect(wayOut).toMatch(/start (Docker|it)/);
 });
 
 async function listening(server: Server): Promise<string> {

@@ -8,7 +8,6 @@ import { request } from 'node:http';
 import type { RequestOptions } from 'node:http';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import { inCheckout, IS_PACKAGED } from '../../core/util/program.ts';
 
 export interface EngineTrouble {
   readonly what: string;
@@ -20,7 +19,7 @@ type Env = Readonly<Record<string, string | undefined>>;
 const EXAMPLES = 'like unix:///var/run/docker.sock or tcp://192.0.2.1:2375';
 const UNSET = 'correct DOCKER_HOST, or unset it to use the engine of this machine';
 const OTHER_CONTEXT = 'start that engine, or select another one with `docker context use`';
-const PROCESSES = inCheckout(', or use --cluster processes');
+const INSTALL = 'start Docker, or install it (https://docs.docker.com/engine/install/)';
 const ANSWER_MS = 5_000;
 
 /**
@@ -40,7 +39,7 @@ export async function troubleWithDockerHost(
   if (trouble === null) return null;
   if (context === 'default') {
     const what = `no Docker engine at ${place.shown}: ${trouble.what}`;
-    return { what, wayOut: `${trouble.wayOut ?? installation()}${PROCESSES}` };
+    return { what, wayOut: trouble.wayOut ?? INSTALL };
   }
   const wayOut = context ? OTHER_CONTEXT : (trouble.wayOut ?? UNSET);
   return { what: `${origin} is ${place.shown}: ${trouble.what}`, wayOut };
@@ -52,13 +51,13 @@ export async function troubleHere(env: Env): Promise<EngineTrouble> {
   const socketPath = sockets.find((socket) => existsSync(socket));
   if (socketPath === undefined) {
     const what = `no Docker engine: there is no socket at ${sockets[0] ?? 'the usual places'}`;
-    return { what, wayOut: `${installation()}${PROCESSES}` };
+    return { what, wayOut: INSTALL };
   }
   const trouble = await troubleAt({ socketPath }, socketPath, env);
   const unusable = `the one at ${socketPath} answers, but testcontainers cannot use it`;
   return {
     what: `no Docker engine: ${trouble?.what ?? `${unusable} (DEBUG=testcontainers* says why)`}`,
-    wayOut: `${trouble?.wayOut ?? 'start it (systemctl start docker)'}${PROCESSES}`,
+    wayOut: trouble?.wayOut ?? 'start it (systemctl start docker)',
   };
 }
 
@@ -168,12 +167,6 @@ function socketsOf(env: Env): readonly string[] {
     path.join(homedir(), '.docker', 'desktop', 'docker.sock'),
     `/run/user/${process.getuid?.() ?? 0}/docker.sock`,
   ];
-}
-
-function installation(): string {
-  return !IS_PACKAGED && existsSync('/etc/debian_version')
-    ? 'run scripts/bootstrap/docker-engine.sh (needs root)'
-    : 'start Docker';
 }
 
 function isSocket(file: string): boolean {

@@ -1,25 +1,24 @@
 /** Describes where a run took place: source, machine, engine and images. Part of every report. */
 import { execFile } from 'node:child_process';
 import os from 'node:os';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { IS_PACKAGED } from '../../core/util/program.ts';
 import { connectEngine, describeEngineVersion } from './engine.ts';
 import { FAULTS_IMAGE, inspectImage, SOURCE_LABEL } from './image.ts';
 import type { LabBackend } from '../../core/cluster.ts';
 import type { Environment } from '../../core/run/results.ts';
 
-/** The packaged lab has no git checkout, so its reports name the commit of the project under test. */
-const ROOT = IS_PACKAGED ? process.cwd() : fileURLToPath(new URL('../../../', import.meta.url));
-
-/** @param images those that the nodes run */
+/**
+ * @param images those that the nodes run
+ * @param checkout a directory of the project under test, whose commit the reports name
+ */
 export async function describeEnvironment(
   backend: LabBackend,
   images: readonly string[] = [],
+  checkout = process.cwd(),
 ): Promise<Environment> {
   const [commit, changes, docker] = await Promise.all([
-    git('rev-parse', 'HEAD'),
-    git('status', '--porcelain'),
+    git(checkout, 'rev-parse', 'HEAD'),
+    git(checkout, 'status', '--porcelain'),
     backend === 'containers' ? describeEngine(images).catch(() => NO_ENGINE) : NO_ENGINE,
   ]);
   const cores = os.cpus();
@@ -54,9 +53,9 @@ async function describeEngine(images: readonly string[]): Promise<Pick<Environme
   };
 }
 
-async function git(...args: readonly string[]): Promise<string | null> {
+async function git(cwd: string, ...args: readonly string[]): Promise<string | null> {
   try {
-    return (await promisify(execFile)('git', [...args], { cwd: ROOT })).stdout.trim();
+    return (await promisify(execFile)('git', [...args], { cwd })).stdout.trim();
   } catch {
     return null;
   }

@@ -9,7 +9,6 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from '../../core/cluster.ts';
-import { IS_PACKAGED } from '../../core/util/program.ts';
 
 /** The side container's image: chaos/backends/docker/faults.Dockerfile. */
 export const FAULTS_IMAGE = process.env['AETHEL_FAULTS_IMAGE'] ?? 'aethel/faults:1';
@@ -159,6 +158,6 @@ async function dockerBuild(args: readonly string[], signal: AbortSignal | undefi
   if (code === 0) return;
   throw new BackendUnavailableError(
     `docker build failed\n${lines.join('\n')}\nthe image cannot be built`,
-    `without a registry, ${IS_PACKAGED ? 'set AETHEL_BASE_IMAGE' : 'run scripts/bootstrap/base-image.sh'}`,
+    'without a registry, set AETHEL_BASE_IMAGE to a local image',
   );
 }

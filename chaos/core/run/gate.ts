@@ -71,7 +71,7 @@ interface GateModules {
 export async function runGate(options: GateOptions, { run, observer }: GateModules): Promise<Gate> {
   const { target, backend, scope = 'full', allowSkip = [], signal } = options;
   const [startedAt, clock] = [new Date().toISOString(), performance.now()];
-  const gateId = `${target.name ?? 'gate'}-${newRunId()}`;
+  const gateId = `${target.name}-${newRunId()}`;
   const directory = makeRunDirectory(options.resultsIn, gateId);
   const attempts: Attempt[] = [];
   const allowedSkips: string[] = [];
@@ -137,7 +137,7 @@ export async function runGate(options: GateOptions, { run, observer }: GateModul
   const results: GateResults = {
     version: GATE_VERSION,
     gateId,
-    ...(target.name !== undefined && { target: target.name }),
+    target: target.name,
     scope,
     backend,
     nodes: Math.max(0, ...attempts.map((one) => one.results.nodes.length)),

@@ -124,8 +124,8 @@ export const Results = z.strictObject({
   version: z.literal(VERSION),
   runId: z.string().max(100),
   scenario: z.string().max(100),
-  /** the name of the target that was broken; missing for a scenario */
-  target: z.string().max(100).optional(),
+  /** the name of the target that was broken */
+  target: z.string().max(100),
   says: Text,
   backend: Backend,
   nodes: z.array(z.string().max(100)).max(10_000).readonly(),
@@ -146,7 +146,7 @@ export const Results = z.strictObject({
   measurements: z.array(Measurement).max(100_000).readonly(),
   checks: z.array(CheckResult).max(1_000).readonly(),
   exceptions: z.array(Exception).max(1_000).readonly().optional(),
-  /** only for a target with a name, and only if its cluster has started */
+  /** absent if the target omits it, or if its cluster has not started */
   diagnosis: Diagnosis.optional(),
   /** `harness: …`, `unsupported: …` or `inconclusive: …` */
   aborts: Texts,
@@ -155,11 +155,6 @@ export const Results = z.strictObject({
   environment: Environment,
 });
 export type Results = z.infer<typeof Results>;
-
-/** Whether it is the run of an experiment, and not of a scenario. */
-export function isOfTarget({ target }: Pick<Results, 'target'>): boolean {
-  return target !== undefined;
-}
 
 export const EvidenceFile = z.strictObject({
   version: z.literal(VERSION),
@@ -200,8 +195,8 @@ export type GateScope = z.infer<typeof GateScope>;
 export const GateResults = z.strictObject({
   version: z.literal(GATE_VERSION),
   gateId: z.string().max(100),
-  /** the name of the target; missing for the gate of our scenarios */
-  target: z.string().max(100).optional(),
+  /** the name of the target */
+  target: z.string().max(100),
   /** Labs up to version 2.0.0 did not record the scope. */
   scope: GateScope.optional(),
   backend: Backend,

@@ -53,7 +53,7 @@ describe('a run that the lab cannot finish', () => {
 
 it('a replay keeps strict timing, and with milder steps cannot pass for the shipped scenario', async () => {
   const { directory } = await played('p2p-cut', { strictTiming: true });
-  expect((await judgeAgain(directory, { builtIn: LATTICE })).differences).toEqual([]);
+  expect((await judgeAgain(directory, LATTICE)).differences).toEqual([]);
   const file = path.join(directory, 'schedule.json');
   const honest = readFileSync(file, 'utf8');
   writeFileSync(file, honest.replace('"how": "drop"', '"how": "reset"'));
@@ -61,11 +61,9 @@ it('a replay keeps strict timing, and with milder steps cannot pass for the ship
 
   const replay = await played('p2p-cut', recordedIn(directory));
   expect(replay.results.verdict).toBe('pass');
-  expect((await judgeAgain(replay.directory, { builtIn: LATTICE })).differences[0]).toContain(
-    'its schedule is not',
-  );
+  expect((await judgeAgain(replay.directory, LATTICE)).differences[0]).toContain('its schedule is not');
   writeFileSync(path.join(replay.directory, 'schedule.json'), honest);
-  expect((await judgeAgain(replay.directory, { builtIn: LATTICE })).differences).toEqual([
+  expect((await judgeAgain(replay.directory, LATTICE)).differences).toEqual([
     expect.stringContaining('lacks faults'),
   ]);
 }, 120_000);

@@ -81,8 +81,6 @@ export function hasLostEngine({ backend, environment }: Pick<Results, 'backend' 
 class Running {
   readonly #options: RunOptions;
   readonly #runId = newRunId();
-  /** with the target's name, so that a user's scenario cannot pass for one of the built-in target */
-  readonly #name: string;
   readonly #nodes: readonly string[];
   readonly #directory: string;
   readonly #history: History;
@@ -100,10 +98,9 @@ class Running {
   constructor(options: RunOptions) {
     const { target, scenario } = options;
     this.#options = { ...options, progress: (line) => options.progress(this.#secrets.redact(line)) };
-    this.#name = target.name === undefined ? scenario.name : `${target.name}/${scenario.name}`;
     const { nodes, services, ports } = target.layout(options.nodes);
     this.#nodes = nodes;
-    this.#secrets = new Secrets([this.#name, ...nodes, ...services.keys(), ...ports]);
+    this.#secrets = new Secrets([target.name, scenario.name, ...nodes, ...services.keys(), ...ports]);
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
     this.#history = new History(path.join(this.#directory, FILES.history));
     this.#judgement = new Judgement(target, scenario, this.#nodes);
@@ -137,8 +134,8 @@ class Running {
     const results: Results = {
       version: VERSION,
       runId: this.#runId,
-      scenario: this.#name,
-      ...(target.name !== undefined && { target: target.name }),
+      scenario: scenario.name,
+      target: target.name,
       says: scenario.says,
       backend,
       nodes: this.#nodes,
@@ -154,7 +151,7 @@ class Running {
       measurements: measurements.map((one) => ({ ...one, ms: Number.isFinite(one.ms) ? one.ms : null })),
       checks,
       exceptions: Object.entries(scenario.exceptions).map(([checker, reason]) => ({ checker, reason })),
-      ...(target.name !== undefined &&
+      ...(target.omitsDiagnosis !== true &&
         this.#opened !== null && {
           diagnosis: this.#diagnosing.end(this.#logs, this.#opened.cluster.dependencies, (ms) =>
             this.#history.timeOf(ms),
@@ -174,7 +171,7 @@ class Running {
     const { target, scenario, backend, nodes, seed, signal, progress } = this.#options;
     const [history, runId] = [this.#history, this.#runId];
     const { claims, exceptions } = scenario;
-    const about = { runId, scenario: this.#name, backend, seed, nodes: this.#nodes, claims, exceptions };
+    const about = { runId, scenario: scenario.name, backend, seed, nodes: this.#nodes, claims, exceptions };
     history.add(LAB.run.op({ version: 2, ...about }), 0);
     const planned = scheduleOf(this.#options);
     const opening = target.open({

@@ -53,7 +53,7 @@ it('holds a claim only in the chapters that make it, and skips what the cluster 
   expect(renderGateOutcome(gate, { verbose: true })).toMatch(/^– a +pass .*\n– b +pass .*\n– c +skipped /m);
   expect(readFileSync(path.join(directory, 'report.html'), 'utf8').match(/<h3 id="\w+"/g)).toHaveLength(3);
 
-  const targets = { builtIn: targetOf(chapters) };
+  const targets = targetOf(chapters);
   expect((await judgeAgain(directory, targets)).differences).toEqual([]);
   const history = path.join(directory, 'history.jsonl');
   writeFileSync(history, readFileSync(history, 'utf8').replace('"claims":{"no-kills":true}', '"claims":{}'));

@@ -12,7 +12,7 @@ import { LANGUAGES, renderPage } from './page.ts';
 
 export function renderGateReport(gate: Gate): string {
   const { title, translations = {} } = gate.target;
-  const { verdict, target = '', startedAt, gateId, environment } = gate.results;
+  const { verdict, target, startedAt, gateId, environment } = gate.results;
   return renderPage(
     `gate: ${verdict}`,
     html`<header class="top">

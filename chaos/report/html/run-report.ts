@@ -43,7 +43,7 @@ function head(results: Results, { title, translations = {} }: TargetTexts): Mark
   return html`<header class="top">
     <div>
       <div class="brand">
-        ${title ?? results.target ?? ''} · ${both('resilience report', 'relatório de resiliência')}
+        ${title ?? results.target} · ${both('resilience report', 'relatório de resiliência')}
       </div>
       <h1>${scenario}</h1>
       <p class="soft">${said(says, translations)}</p>

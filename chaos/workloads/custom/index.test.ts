@@ -184,7 +184,7 @@ describe('a workload', () => {
       { ...shopWith('forgets').all, checks: { mine: () => false } },
       { mine: 0 },
     );
-    expect((await judgeAgain(directory, { builtIn: LATTICE })).differences).toEqual([]);
+    expect((await judgeAgain(directory, LATTICE)).differences).toEqual([]);
     expect(readFileSync(path.join(directory, 'report.html'), 'utf8')).toMatch(/>submit</);
   });
 

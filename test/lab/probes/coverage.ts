@@ -13,7 +13,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { parseDocument } from 'yaml';
 import { CHECKOUT } from '../../../gate/cluster/containers/image.ts';
-import { lattice, type Build } from '../../../gate/target.ts';
+import type { Build } from '../../../gate/target.ts';
 import { main } from '../../../chaos/plugin.ts';
 import { newDirectory } from '../../support/directory.ts';
 import { withCheckout } from '../checkout.ts';
@@ -21,11 +21,12 @@ import { pageOf, summaryOf } from './page.ts';
 import { addProbes, type Probe } from './probes.ts';
 
 const PAGE = 'docs/reference/coverage.md';
+const COVERED_TARGET = path.join(import.meta.dirname, 'covered-target.ts');
 const EXIT_ERROR = 3;
 
 // The lab ends its process, so it runs in a child.
-const { COVERED_BUILD } = process.env;
-if (COVERED_BUILD !== undefined) await main(lattice(JSON.parse(COVERED_BUILD) as Build));
+if (process.env['COVERED_BUILD'] !== undefined)
+  await main(['--default-target', COVERED_TARGET, ...process.argv.slice(2)]);
 
 const words = process.argv.slice(2);
 const { cluster } = parseArgs({ options: { cluster: { type: 'string' } }, strict: false }).values;

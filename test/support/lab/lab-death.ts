@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { Lab } from 'aethel-chaos';
-import { lattice } from 'aethel-chaos/lattice';
+import { lattice } from 'aethel-gate';
 import { connectEngine, executeIn, listLabelled } from '../../../chaos/backends/docker/engine.ts';
 import { TABLE_PREFIX } from '../../../chaos/backends/docker/nft.ts';
 import { DIRECTORY_PREFIX, isNodeOf, readRunFile } from '../../../chaos/backends/processes/run-file.ts';

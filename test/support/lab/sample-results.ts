@@ -6,6 +6,7 @@ export function sampleResults(): Results {
   return {
     version: 1,
     runId: '20260101-120000-abcd',
+    target: 'aethel-lattice',
     scenario: 'p2p-cut',
     says: 'drops the libp2p port of one node',
     backend: 'processes',

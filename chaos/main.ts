@@ -1,11 +1,13 @@
 #!/usr/bin/env node
 /** The command of the package. An old Node cannot load the lab, and would exit with the code of a broken claim. */
-import { addToJson, chooseOutput } from '../chaos/core/util/json-output.ts';
-import { whyNodeIsTooOld } from '../chaos/core/util/program.ts';
+import { addToJson, chooseOutput } from './core/util/json-output.ts';
+import { whyNodeIsTooOld } from './core/util/program.ts';
 
 const error = whyNodeIsTooOld();
-if (error === null) await import('../gate/main.ts');
-else {
+if (error === null) {
+  const { main } = await import('./cli/main.ts');
+  await main(process.argv.slice(2));
+} else {
   chooseOutput(process.argv);
   addToJson({ error });
   console.error(error);
