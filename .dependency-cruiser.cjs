@@ -7,7 +7,7 @@ const LAB_LEVELS = [
   'backends/|faults/|workloads/|report/',
   'compose/',
   'api/|session/|explore/|sweep/|pack/',
-  'cli/|(plugin|main)\\.ts$',
+  'cli/|(plugin|main)\\.ts$|package\\.json$',
 ];
 const inLab = (levels) => `^chaos/(${levels.join('|')})`;
 /** @type {import('dependency-cruiser').IConfiguration} */
@@ -133,7 +133,7 @@ module.exports = {
       name: 'plug-ins-use-the-public-api',
       severity: 'error',
       from: { path: '^(gate|demo|test/lab|chaos/examples)/', pathNot: TESTS },
-      to: { path: '^chaos/', pathNot: '^chaos/(examples/|plugin\\.ts$|api/index\\.ts$)' },
+      to: { path: '^chaos/', pathNot: '^chaos/(examples/|plugin\\.ts$|api/(index|jest)\\.ts$)' },
     },
     {
       name: 'the-plug-in-knows-no-demo',
@@ -209,6 +209,10 @@ module.exports = {
     // The parser cannot read `await using`, and no rule concerns these tests.
     exclude: '^test/((?!lab/).*\\.system|package/endings|support/lab/lab-death)\\.ts$',
     doNotFollow: { path: 'node_modules' },
-    enhancedResolveOptions: { extensions: ['.ts', '.js', '.json'] },
+    enhancedResolveOptions: {
+      extensions: ['.ts', '.js', '.json'],
+      exportsFields: ['exports'],
+      conditionNames: ['import', 'node', 'default'],
+    },
   },
 };

@@ -12,10 +12,11 @@ FROM ${BASE_IMAGE} AS build
 WORKDIR /build
 # The packages are fetched again only when the lock file changes.
 COPY package.json package-lock.json .npmrc ./
+COPY node/package.json node/
 RUN --mount=type=cache,target=/root/.npm,sharing=locked \
     --mount=type=secret,id=ca \
     if [ -s /run/secrets/ca ]; then export NODE_EXTRA_CA_CERTS=/run/secrets/ca; fi; \
-    npm ci --no-audit --no-fund
+    npm ci --workspace node --no-audit --no-fund
 COPY scripts/build.ts scripts/licences.ts scripts/
 COPY scripts/licences scripts/licences
 COPY client/server-sent-events.ts client/

@@ -41,11 +41,6 @@ const config: Config = {
       },
     ],
   },
-  moduleNameMapper: {
-    '^aethel-chaos$': '<rootDir>/chaos/api/index.ts',
-    '^aethel-gate$': '<rootDir>/gate/api.ts',
-    '^aethel-chaos/jest$': '<rootDir>/chaos/api/jest.ts',
-  },
   // The pattern has no <rootDir>. On Windows, a backslash in that path would escape a following brace or dot.
   roots: FOLDERS.map((folder) => path.join(import.meta.dirname, folder)).filter(existsSync),
   testMatch: ['**/*.test.ts'],

@@ -3,6 +3,12 @@ ARG BASE_IMAGE=node:24-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /room
 COPY package.json package-lock.json .npmrc ./
+COPY chaos/package.json chaos/
+COPY client/package.json client/
+COPY demo/package.json demo/
+COPY gate/package.json gate/
+COPY ledger/package.json ledger/
+COPY node/package.json node/
 RUN --mount=type=cache,target=/root/.npm,sharing=locked npm ci --no-audit --no-fund
 COPY tsconfig.json ./
 COPY client client

@@ -3,8 +3,9 @@ ARG BASE_IMAGE=node:24-bookworm-slim
 FROM ${BASE_IMAGE}
 WORKDIR /app
 COPY package.json package-lock.json .npmrc ./
+COPY ledger/package.json ledger/
 RUN --mount=type=cache,target=/root/.npm,sharing=locked \
-    npm ci --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund
+    npm ci --workspace ledger --omit=dev --omit=optional --ignore-scripts --no-audit --no-fund
 COPY client client
 COPY ledger ledger
 # A new volume takes the owner of the directory it is mounted on.

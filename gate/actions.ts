@@ -1,7 +1,7 @@
 /** The workload `actions`: what an operator or an intruder does in a scenario. Other workloads judge the effects. */
 import { z } from 'zod';
-import { endOf, namedBy } from '../chaos/plugin.ts';
-import type { ActionStep, Hold, Step, Workload } from '../chaos/plugin.ts';
+import { endOf, namedBy } from 'aethel-chaos/plugin';
+import type { ActionStep, Hold, Step, Workload } from 'aethel-chaos/plugin';
 import { contextOf, type Context } from './context.ts';
 import { eventually } from './eventually.ts';
 import { whyNotOwn } from './faults/own-cluster.ts';

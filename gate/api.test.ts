@@ -1,9 +1,9 @@
 import path from 'node:path';
 import { readRunPlan } from '../chaos/core/run/run-directory.ts';
 import { newDirectory } from '../test/support/directory.ts';
-import { Lab } from '../chaos/api/index.ts';
+import { Lab } from 'aethel-chaos';
 import { lattice } from './api.ts';
-import '../chaos/api/jest.ts';
+import 'aethel-chaos/jest';
 
 import.meta.jest.setTimeout(120_000);
 

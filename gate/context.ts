@@ -2,8 +2,8 @@
 import { smallLimitsOf } from '../node/protocol/small-limits.ts';
 import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
-import { Serial } from '../chaos/plugin.ts';
-import type { Lab, Schedule } from '../chaos/plugin.ts';
+import { Serial } from 'aethel-chaos/plugin';
+import type { Lab, Schedule } from 'aethel-chaos/plugin';
 import { sampleCpu, type LocalProcess } from './cpu-sampler.ts';
 import { UnstarvedClock } from './unstarved-clock.ts';
 import { Reachability } from './reachability.ts';

@@ -1,5 +1,5 @@
 /** Records how long each node and the lab ran, and waited for a processor. ./unstarved-clock.ts reads the samples. */
-import type { Lab } from '../chaos/plugin.ts';
+import type { Lab } from 'aethel-chaos/plugin';
 import type { LatticeCluster } from './cluster/cluster.ts';
 import { localCpuTimes } from './cluster/cpu-times.ts';
 import type { ClusterCpuTimes, CpuTimes } from './cluster/cpu-times.ts';

@@ -1,5 +1,5 @@
 /** The loops in which clients keep sending requests, and what those clients work with. */
-import type { History, Time } from '../chaos/plugin.ts';
+import type { History, Time } from 'aethel-chaos/plugin';
 import type { Member, OtherCaller } from './member.ts';
 import type { Pacer } from './pacer.ts';
 import type { Recorder } from './store/recorder.ts';

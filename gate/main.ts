@@ -8,6 +8,6 @@ const setupAdvice =
 
 // The lab reads this variable when it is loaded.
 process.env['AETHEL_CHAOS_PROGRAM'] = 'npm run chaos --';
-const { main } = await import('../chaos/plugin.ts');
+const { main } = await import('aethel-chaos/plugin');
 
 await main(['--default-target', target, ...process.argv.slice(2)], { setupAdvice });

@@ -1,6 +1,6 @@
 /** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
 import { z } from 'zod';
-import { eventType, LongText, nodeEventType, ShortText } from '../chaos/plugin.ts';
+import { eventType, LongText, nodeEventType, ShortText } from 'aethel-chaos/plugin';
 import { Found, key, label, listOf } from './store/calls.ts';
 
 const count = z.int().min(0);

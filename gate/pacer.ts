@@ -2,7 +2,7 @@
  * How often the store's clients write. The time limits hold for a load that the machine can carry. At a fixed rate, a
  * small machine has no time left for a node to catch up, so the clients slow down while a node never sleeps.
  */
-import type { Op } from '../chaos/plugin.ts';
+import type { Op } from 'aethel-chaos/plugin';
 import { OBSERVED } from './observations.ts';
 import type { Pace } from './settings.ts';
 

@@ -1,5 +1,5 @@
 /** The Portuguese of the lattice's promises, claims and scenarios, for its reports. */
-import type { Translations } from '../chaos/plugin.ts';
+import type { Translations } from 'aethel-chaos/plugin';
 
 export const TRANSLATIONS: Translations = {
   // promises, and what the gate does not cover

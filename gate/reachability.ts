@@ -14,8 +14,8 @@ import {
   mayBeStrangers,
 } from './windows.ts';
 import type { FaultWindow } from './windows.ts';
-import { LAB, split } from '../chaos/plugin.ts';
-import type { Op, OpOf } from '../chaos/plugin.ts';
+import { LAB, split } from 'aethel-chaos/plugin';
+import type { Op, OpOf } from 'aethel-chaos/plugin';
 import { BUDGETS_MS, limitMs } from './budgets.ts';
 import type { Lung } from './cluster/lungs.ts';
 import { OBSERVED } from './observations.ts';

@@ -1,5 +1,5 @@
-import { FAULT, LAB } from '../chaos/plugin.ts';
-import type { Effect, FaultSpec, Op } from '../chaos/plugin.ts';
+import { FAULT, LAB } from 'aethel-chaos/plugin';
+import type { Effect, FaultSpec, Op } from 'aethel-chaos/plugin';
 import { OBSERVED } from './observations.ts';
 import { LatticeSummarizer } from './scenario-summary.ts';
 

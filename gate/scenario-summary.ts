@@ -4,8 +4,8 @@
  * two operations of the history. If a scenario has several samples of a time, the line shows the slowest.
  */
 import type { SyncMode } from '../node/protocol/events.ts';
-import { LAB } from '../chaos/plugin.ts';
-import type { Op, ScenarioSummarizer, ScenarioSummary } from '../chaos/plugin.ts';
+import { LAB } from 'aethel-chaos/plugin';
+import type { Op, ScenarioSummarizer, ScenarioSummary } from 'aethel-chaos/plugin';
 import { OBSERVED } from './observations.ts';
 import { Reachability } from './reachability.ts';
 import type { Period } from './reachability.ts';

@@ -1,4 +1,4 @@
-import { checkersOf } from '../chaos/plugin.ts';
+import { checkersOf } from 'aethel-chaos/plugin';
 import { LATTICE } from './target.ts';
 
 it('lets a search dismiss only those failures as noise that a busy machine can cause', () => {

@@ -1,5 +1,5 @@
 /** What the lattice adds to the scenario format: its nodes, its workloads, its faults and its settings. */
-import type { TargetSchema, Workload } from '../chaos/plugin.ts';
+import type { TargetSchema, Workload } from 'aethel-chaos/plugin';
 import { actionsWorkload, problemOfActions } from './actions.ts';
 import { auditWorkload } from './audit/workload.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';

@@ -1,6 +1,6 @@
 /** The fields that a scenario of the lattice may have besides its steps. */
 import { z } from 'zod';
-import { Duration } from '../chaos/plugin.ts';
+import { Duration } from 'aethel-chaos/plugin';
 
 const everyMs = z.number().min(10).max(86_400_000);
 const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly();

@@ -3,7 +3,7 @@
  * that a timeout means a broken node; budgets judge how fast it was.
  */
 import { isLinkedWithAll } from './cluster/linked.ts';
-import { LAB, LimitExceededError, NotSteadyError, poll } from '../chaos/plugin.ts';
+import { LAB, LimitExceededError, NotSteadyError, poll } from 'aethel-chaos/plugin';
 import { TOO_STARVED } from './unstarved-clock.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';

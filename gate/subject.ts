@@ -1,6 +1,6 @@
 /** The module that `use(lattice)` names. The lab's process loads it, and gives it the test's files and scale. */
 import path from 'node:path';
-import type { PluginModule } from '../chaos/plugin.ts';
+import type { PluginModule } from 'aethel-chaos/plugin';
 import { LATTICE_SERVICE } from './cluster/ports.ts';
 import { lattice } from './target.ts';
 

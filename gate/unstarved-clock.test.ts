@@ -1,6 +1,6 @@
 import { starved } from '../test/support/lab/story.ts';
-import { History, judged, MACHINE_TIME } from '../chaos/plugin.ts';
-import type { Op } from '../chaos/plugin.ts';
+import { History, judged, MACHINE_TIME } from 'aethel-chaos/plugin';
+import type { Op } from 'aethel-chaos/plugin';
 import { parseCpuTimes } from './cluster/cpu-times.ts';
 import { OBSERVED } from './observations.ts';
 import type { CpuSample } from './observations.ts';

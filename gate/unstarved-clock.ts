@@ -3,7 +3,7 @@
  * runs while the nodes work or sleep. It follows from the samples in the history alone (./cpu-sampler.ts), so the waits
  * of a run and its checkers agree. Safety checkers do not use it.
  */
-import type { Finding, History, Op, Time } from '../chaos/plugin.ts';
+import type { Finding, History, Op, Time } from 'aethel-chaos/plugin';
 import { OBSERVED } from './observations.ts';
 import type { CpuSample } from './observations.ts';
 

@@ -1,6 +1,6 @@
 /** The faults of a history as time windows, and what each kind excuses. All checkers use these same rules. */
-import { coversPort, Effect, FAULT, isCut, LAB } from '../chaos/plugin.ts';
-import type { FaultFacts, Op, OpOf } from '../chaos/plugin.ts';
+import { coversPort, Effect, FAULT, isCut, LAB } from 'aethel-chaos/plugin';
+import type { FaultFacts, Op, OpOf } from 'aethel-chaos/plugin';
 
 export interface FaultWindow extends Omit<FaultFacts, 'label'> {
   readonly id: number;

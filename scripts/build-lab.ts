@@ -3,11 +3,10 @@
  * and packs, and nothing of the node, the simulator or the gate.
  */
 import { cpSync, globSync } from 'node:fs';
-import { isBuiltin } from 'node:module';
 import path from 'node:path';
 import { build } from 'esbuild';
 import type { BuildOptions } from 'esbuild';
-import project from '../package.json' with { type: 'json' };
+import manifest from '../chaos/package.json' with { type: 'json' };
 import { compile, copyPages, npmPack, ROOT, type Job } from './packing.ts';
 
 const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
@@ -26,17 +25,19 @@ const BUNDLE: BuildOptions = { absWorkingDir: ROOT, bundle: true, packages: 'ext
 
 export async function packLab(job: Job): Promise<void> {
   const { directory } = job;
-  const imported = await buildPrograms(directory);
+  await buildPrograms(directory);
   await buildApi(directory);
   copyPages(globSync(PAGES, { cwd: ROOT }), directory);
   for (const [name, source] of Object.entries(FILES))
     cpSync(path.join(ROOT, source), path.join(directory, name), { recursive: true });
-  await npmPack(job, manifestOf(imported));
+
+  // The workspace exports its sources. As in pnpm and Yarn, `publishConfig` has the fields that differ in the tarball.
+  const { publishConfig, devDependencies: _unpublished, ...shared } = manifest;
+  await npmPack(job, { ...shared, ...publishConfig });
 }
 
-/** @returns what they import */
-async function buildPrograms(outdir: string): Promise<readonly string[]> {
-  const { metafile } = await build({
+async function buildPrograms(outdir: string): Promise<void> {
+  await build({
     ...BUNDLE,
     outdir,
     entryPoints: {
@@ -51,9 +52,7 @@ async function buildPrograms(outdir: string): Promise<readonly string[]> {
     target: 'node24',
     // The launcher must run before the rest is parsed.
     splitting: true,
-    metafile: true,
   });
-  return Object.values(metafile.outputs).flatMap(({ imports }) => imports.map((one) => one.path));
 }
 
 /** Only as CommonJS, which `import` loads too. So there is one list of running labs, however a test loads the API. */
@@ -72,35 +71,4 @@ async function buildApi(outdir: string): Promise<void> {
     ],
   });
   await compile('scripts/lab.tsconfig.json', path.join(outdir, 'types'));
-}
-
-/** The packages that the bundle imports, in the versions that this project pins. */
-function manifestOf(imported: readonly string[]): object {
-  const pinned = Object.entries({ ...project.dependencies, ...project.devDependencies });
-  const needed = imported
-    .filter((name) => !isBuiltin(name))
-    .map((name) => /^(@[^/]+\/)?[^/]+/.exec(name)?.[0]);
-  return {
-    name: 'aethel-chaos',
-    description:
-      'Breaks a compose project, proves that each fault took effect, and judges what its clients saw.',
-    type: 'commonjs',
-    engines: { node: '>=24' },
-    bin: { 'aethel-chaos': 'main.mjs' },
-    exports: {
-      '.': { types: './types/api/index.d.ts', default: './index.js' },
-      './jest': { types: './types/api/jest.d.ts', default: './jest.js' },
-      './plugin': { types: './types/plugin.d.ts', default: './plugin.mjs' },
-      './package.json': './package.json',
-    },
-    // For `moduleResolution: node10`, which does not read `exports`.
-    types: 'types/api/index.d.ts',
-    typesVersions: {
-      '*': {
-        jest: ['types/api/jest.d.ts'],
-        plugin: ['types/plugin.d.ts'],
-      },
-    },
-    dependencies: Object.fromEntries(pinned.filter(([name]) => needed.includes(name))),
-  };
 }

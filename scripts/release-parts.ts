@@ -89,7 +89,9 @@ async function packChart({ file }: Job): Promise<void> {
 
 /** npm's list of the node's dependencies (CycloneDX), without what differs from run to run. */
 async function writeSbom({ file }: Job): Promise<void> {
-  const sbom = JSON.parse(await run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--omit', 'dev')) as {
+  const sbom = JSON.parse(
+    await run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--omit', 'dev', '--workspace', 'node'),
+  ) as {
     serialNumber?: string;
     readonly metadata: { timestamp: string; readonly component: { name: string } };
   };

@@ -149,6 +149,7 @@ describe('the command line', () => {
         ];
         expect(parse('run', scenario, ...args)).toEqual({
           command: 'run',
+          target: 'default.ts',
           isSeedGiven: true,
           scenario,
           backend,

@@ -1,6 +1,6 @@
 /** The command line of the lab: text in, a command or one clear sentence out. Commander parses it. */
 import { CommanderError, InvalidArgumentError, Option, Command as Program } from 'commander';
-import manifest from '../../package.json' with { type: 'json' };
+import manifest from '../package.json' with { type: 'json' };
 import { UsageError } from '../core/util/usage-error.ts';
 import { whole } from '../core/util/whole-number.ts';
 import type { Command, Choices, SweepCommand } from './command-options.ts';

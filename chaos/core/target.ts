@@ -8,7 +8,7 @@ import type { Scenario } from './scenario/scenario.ts';
 import type { TargetSchema } from './scenario/target-schema.ts';
 
 export interface Target extends TargetSchema, TargetTexts {
-  /** Names the target in its results. Anybody can choose any name, so `verify` does not trust it: see `hasFixedGate`. */
+  /** Names the target in its results. Anybody can choose any name, so see `hasFixedGate` for what `verify` trusts. */
   readonly name: string;
   /** the columns of the gate's table: promises, or the names of checkers */
   readonly properties: readonly string[];

@@ -1,4 +1,4 @@
-/** Tells `explore` and `sweep` how serious the failure of a checker is. Results name a checker, but not its category. */
+/** Tells `explore` and `sweep` how serious a failure is. Results name a checker, but not its category. */
 import type { Checker, CheckerCategory } from '../core/checker.ts';
 
 const MOST_SERIOUS_FIRST: readonly CheckerCategory[] = ['safety', 'crash', 'timing'];

@@ -68,7 +68,7 @@ function linesOfEarly(runs: Verified['runs']): readonly string[] {
   ];
 }
 
-/** The scenario of another target is shown with that target's name, so that it cannot pass for one of the verifier's. */
+/** Another target's scenario is shown with that target's name, so that it cannot pass for one of the verifier's. */
 function describeScenario(results: Results, target: Target | null): string {
   return isOfFixedGate(results, target) ? results.scenario : `${results.target}/${results.scenario}`;
 }

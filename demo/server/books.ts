@@ -1,5 +1,5 @@
 /** Reads a session's history as it is written, and tells the page what the payers experience and the checkers find. */
-import { Calls, CheckerSet, type Lab, type Op } from '../../chaos/plugin.ts';
+import { Calls, CheckerSet, type Lab, type Op } from 'aethel-chaos/plugin';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
 import { layoutOf, sidesOf, type LedgerLayout } from '../../gate/ledger/layout.ts';
 import { partsOf, paymentOf, type Payment } from '../../gate/ledger/ops.ts';

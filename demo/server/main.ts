@@ -5,8 +5,8 @@
  * However it ends (verdict, error, Ctrl-C), it closes its cluster first. If it is killed, the nodes end by themselves.
  */
 import { randomBytes } from 'node:crypto';
-import { endProcess, errorMessage, listenForInterrupts, NodeStartError } from '../../chaos/plugin.ts';
-import type { Death } from '../../chaos/plugin.ts';
+import { endProcess, errorMessage, listenForInterrupts, NodeStartError } from 'aethel-chaos/plugin';
+import type { Death } from 'aethel-chaos/plugin';
 import { figuresOf } from '../page/format.ts';
 import { buildPage } from '../build.ts';
 import type { PageFiles } from '../build.ts';

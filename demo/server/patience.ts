@@ -1,6 +1,6 @@
 /** Two ways to wait: until something is true, with the time it took; or for a fixed time, which an abort cuts short. */
-import { MACHINE_TIME, poll } from '../../chaos/plugin.ts';
-import type { PollOptions } from '../../chaos/plugin.ts';
+import { MACHINE_TIME, poll } from 'aethel-chaos/plugin';
+import type { PollOptions } from 'aethel-chaos/plugin';
 
 /** @returns ms until `holds` was true, null when the budget ended first. Throws the signal's reason when aborted. */
 export async function until(

@@ -1,6 +1,6 @@
 /** The checkers of the audit after every recovery. Each part has its own, which names the broken promise. */
-import { FAULT, judged, LAB, sometimes, unknown } from '../../chaos/plugin.ts';
-import type { Checker, Checking, Finding, Op, OpOf } from '../../chaos/plugin.ts';
+import { FAULT, judged, LAB, sometimes, unknown } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Finding, Op, OpOf } from 'aethel-chaos/plugin';
 import { probed } from '../lungs/checkers/probed.ts';
 import { OBSERVED } from '../observations.ts';
 import type { PromiseId } from '../promises.ts';

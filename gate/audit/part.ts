@@ -1,5 +1,5 @@
 /** What the liveness parts of the audit have in common. */
-import { errorMessage } from '../../chaos/plugin.ts';
+import { errorMessage } from 'aethel-chaos/plugin';
 import type { Context } from '../context.ts';
 import { eventually } from '../eventually.ts';
 import type { Member } from '../member.ts';

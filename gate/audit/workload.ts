@@ -3,7 +3,7 @@
  * write on all nodes. The audit verifies what that does not show: the spare lung, `w=all`, local health and connection
  * pools, and that all revoked members and removed keys of the run are still refused.
  */
-import type { Checker, Workload } from '../../chaos/plugin.ts';
+import type { Checker, Workload } from 'aethel-chaos/plugin';
 import { contextOf } from '../context.ts';
 import type { Context } from '../context.ts';
 import { OBSERVED } from '../observations.ts';

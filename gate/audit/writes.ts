@@ -1,5 +1,5 @@
 /** Audits that every node acknowledges a write with `w=all`, and that all nodes have the write by then. */
-import { errorMessage, Serial } from '../../chaos/plugin.ts';
+import { errorMessage, Serial } from 'aethel-chaos/plugin';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import { forgetDeparted } from '../departed-members.ts';
 import { pollEachMember } from './part.ts';

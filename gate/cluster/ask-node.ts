@@ -1,7 +1,7 @@
 /** Single requests that a fault sends to a node, each over its own connection. */
 import http from 'node:http';
-import { ANSWER_LIMIT_MS } from '../../chaos/plugin.ts';
-import type { Answer } from '../../chaos/plugin.ts';
+import { ANSWER_LIMIT_MS } from 'aethel-chaos/plugin';
+import type { Answer } from 'aethel-chaos/plugin';
 import { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 

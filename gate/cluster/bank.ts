@@ -7,8 +7,8 @@ import tls from 'node:tls';
 import type { NodeId } from '../../node/protocol/ids.ts';
 import { signCertificate, type MemberAction } from '../../node/protocol/members/certificate.ts';
 import { identityFromSeed, SEED_BYTES } from '../../node/protocol/state/signature.ts';
-import { NodeStartError, Serial } from '../../chaos/plugin.ts';
-import type { NodeState } from '../../chaos/plugin.ts';
+import { NodeStartError, Serial } from 'aethel-chaos/plugin';
+import type { NodeState } from 'aethel-chaos/plugin';
 import { asking, START_ANSWER_LIMIT_MS } from './ask-node.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 

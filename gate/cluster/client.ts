@@ -20,7 +20,7 @@ import {
 import { BackupReader } from '../../node/protocol/backup/format.ts';
 import { pathOf } from '../../node/protocol/state/merkle.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
-import { errorMessage, jsonOrText } from '../../chaos/plugin.ts';
+import { errorMessage, jsonOrText } from 'aethel-chaos/plugin';
 
 export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | 'conflict'> {
   readonly expires_at?: number | undefined;

@@ -1,5 +1,5 @@
 /** What the lattice's three backends add to a cluster: how to talk to its nodes. */
-import type { Cluster, ClusterNode, ClusterOptions, Preparation } from '../../chaos/plugin.ts';
+import type { Cluster, ClusterNode, ClusterOptions, Preparation } from 'aethel-chaos/plugin';
 import type { Bank } from './bank.ts';
 import type { NodeClient } from './client.ts';
 import type { ClusterCpuTimes } from './cpu-times.ts';

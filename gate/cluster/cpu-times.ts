@@ -4,7 +4,7 @@
  * @see https://docs.kernel.org/scheduler/sched-stats.html
  */
 import { readFileSync } from 'node:fs';
-import { parseProcStat } from '../../chaos/plugin.ts';
+import { parseProcStat } from 'aethel-chaos/plugin';
 
 /** Since the start of the process. */
 export interface CpuTimes {

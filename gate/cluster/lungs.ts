@@ -1,6 +1,6 @@
 /** The lattice's ports have the names of its lungs as roles. */
-import { coversPort } from '../../chaos/plugin.ts';
-import type { OnPorts } from '../../chaos/plugin.ts';
+import { coversPort } from 'aethel-chaos/plugin';
+import type { OnPorts } from 'aethel-chaos/plugin';
 
 /** The two ways between nodes, each with a port of its own. */
 export type Lung = 'p2p' | 'http';

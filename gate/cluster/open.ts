@@ -2,8 +2,8 @@
  * Opens the lattice in any backend. A backend's code is loaded only when it is used: testcontainers alone takes half a
  * second.
  */
-import { injectorOf } from '../../chaos/plugin.ts';
-import type { Backend, Injector, LabBackend } from '../../chaos/plugin.ts';
+import { injectorOf } from 'aethel-chaos/plugin';
+import type { Backend, Injector, LabBackend } from 'aethel-chaos/plugin';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import type { LatticeCluster, LatticeNode, LatticeOptions } from './cluster.ts';
 import type { ContainerCluster } from './containers/cluster.ts';

@@ -3,8 +3,8 @@
  * `restore-backup` later replaces the store with that backup. The built-in `restore` copies files instead, which the
  * node cannot notice.
  */
-import { kill, onEach, onTopOf, StepFault } from '../../chaos/plugin.ts';
-import type { Check, FaultKind, NodesSpec } from '../../chaos/plugin.ts';
+import { kill, onEach, onTopOf, StepFault } from 'aethel-chaos/plugin';
+import type { Check, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

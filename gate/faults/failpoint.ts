@@ -6,8 +6,8 @@
 import { z } from 'zod';
 import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE } from '../../node/protocol/failpoints.ts';
 import type { Failpoint } from '../../node/protocol/failpoints.ts';
-import { allOrFirstError, FaultError, nodes, NodeStartError, poll, StepFault } from '../../chaos/plugin.ts';
-import type { Check, FaultKind, SpecOf } from '../../chaos/plugin.ts';
+import { allOrFirstError, FaultError, nodes, NodeStartError, poll, StepFault } from 'aethel-chaos/plugin';
+import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

@@ -1,6 +1,6 @@
 /** The kinds of fault of the lattice: the built-in ones, and its own. */
-import { BUILT_IN_FAULTS, preparationFor } from '../../chaos/plugin.ts';
-import type { FaultKind, FaultSpec } from '../../chaos/plugin.ts';
+import { BUILT_IN_FAULTS, preparationFor } from 'aethel-chaos/plugin';
+import type { FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import type { LatticePreparation } from '../cluster/cluster.ts';
 import { lungsOf } from '../cluster/lungs.ts';
 import { restoreBackup, saveBackup } from './backup-commands.ts';

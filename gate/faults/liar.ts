@@ -4,8 +4,8 @@
  */
 import { z } from 'zod';
 import { LIE_NAMES } from '../../sim/lies/table.ts';
-import { poll, StepFault } from '../../chaos/plugin.ts';
-import type { Check, FaultKind, SpecOf } from '../../chaos/plugin.ts';
+import { poll, StepFault } from 'aethel-chaos/plugin';
+import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';

@@ -1,5 +1,5 @@
 /** The lattice's own faults need real nodes that the lab has started. */
-import type { Cluster, FaultSpec } from '../../chaos/plugin.ts';
+import type { Cluster, FaultSpec } from 'aethel-chaos/plugin';
 import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import type { ProcessCluster } from '../cluster/processes/cluster.ts';
 

@@ -7,8 +7,8 @@ import { once } from 'node:events';
 import net from 'node:net';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { P2P_PORT } from '../cluster/ports.ts';
-import { NodeStartError, onEach, StepFault } from '../../chaos/plugin.ts';
-import type { ClusterNode, FaultKind, NodesSpec } from '../../chaos/plugin.ts';
+import { NodeStartError, onEach, StepFault } from 'aethel-chaos/plugin';
+import type { ClusterNode, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

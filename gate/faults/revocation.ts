@@ -6,8 +6,8 @@
 import { z } from 'zod';
 import { decodeRecord } from '../../node/protocol/state/record.ts';
 import { identityFromSeed } from '../../node/protocol/state/signature.ts';
-import { FaultError, poll, StepFault } from '../../chaos/plugin.ts';
-import type { Check, FaultKind, FaultSpec } from '../../chaos/plugin.ts';
+import { FaultError, poll, StepFault } from 'aethel-chaos/plugin';
+import type { Check, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import { asking, START_ANSWER_LIMIT_MS } from '../cluster/ask-node.ts';
 import type { LatticeClient } from '../cluster/client.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';

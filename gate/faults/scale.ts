@@ -1,7 +1,7 @@
 /** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
 import { z } from 'zod';
-import { NODES_MAX, StepFault } from '../../chaos/plugin.ts';
-import type { Check, FaultKind, SpecOf } from '../../chaos/plugin.ts';
+import { NODES_MAX, StepFault } from 'aethel-chaos/plugin';
+import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
 import { answers } from '../cluster/ask-node.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';

@@ -6,8 +6,8 @@
  *           older version need not read the state of a newer one
  */
 import { z } from 'zod';
-import { nodes, StepFault } from '../../chaos/plugin.ts';
-import type { Check, Cluster, FaultKind, SpecOf } from '../../chaos/plugin.ts';
+import { nodes, StepFault } from 'aethel-chaos/plugin';
+import type { Check, Cluster, FaultKind, SpecOf } from 'aethel-chaos/plugin';
 import { answers } from '../cluster/ask-node.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { NODE_IMAGE } from '../cluster/containers/image.ts';

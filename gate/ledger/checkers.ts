@@ -2,8 +2,8 @@
  * Judges the ledger by what its clients were told, by the balances that its processes report, and by the outcomes that
  * it has on record in the end. It shares no code with the ledger. The checkers give a verdict at any time.
  */
-import { judged, sometimes } from '../../chaos/plugin.ts';
-import type { Checker, Finding } from '../../chaos/plugin.ts';
+import { judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Finding } from 'aethel-chaos/plugin';
 import { paymentsGoOn } from './go-on.ts';
 import { partsOf } from './ops.ts';
 import { inTime } from './in-time.ts';

@@ -1,5 +1,5 @@
 /** A bank's gateway to one site: it sends each payment until a process gives a last answer, and records that call. */
-import type { History } from '../../chaos/plugin.ts';
+import type { History } from 'aethel-chaos/plugin';
 import { completionOf, PAY, type Payment, type Transfer } from './ops.ts';
 import type { LedgerProcess, Told } from './process.ts';
 

@@ -1,6 +1,6 @@
 /** The ledger's promise of liveness. When a site must pay follows from the faults in force. */
-import { judged, sometimes } from '../../chaos/plugin.ts';
-import type { Checker, Finding, Violation } from '../../chaos/plugin.ts';
+import { judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
 import { Reachability } from '../reachability.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
 import { isFetching } from '../windows.ts';

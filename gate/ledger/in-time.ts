@@ -5,8 +5,8 @@
  * A payment that was accepted in time may become final much later, because Paxos cannot drop a vote. The payer cannot
  * tell that from a late response, so such payments are counted as having been in doubt.
  */
-import { judged, sometimes } from '../../chaos/plugin.ts';
-import type { Finding } from '../../chaos/plugin.ts';
+import { judged, sometimes } from 'aethel-chaos/plugin';
+import type { Finding } from 'aethel-chaos/plugin';
 import { partsOf, type Payment } from './ops.ts';
 import { about, type Payments } from './payments.ts';
 

@@ -1,6 +1,6 @@
 /** The steps that ledger/README.md requires of the operator after a failure. The lab performs no other repair. */
 import { z } from 'zod';
-import { endOfLog, jsonOrText, LimitExceededError, poll } from '../../chaos/plugin.ts';
+import { endOfLog, jsonOrText, LimitExceededError, poll } from 'aethel-chaos/plugin';
 import type { Context } from '../context.ts';
 import type { LedgerProcess } from './process.ts';
 import type { Ledger } from './sites.ts';

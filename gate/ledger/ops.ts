@@ -1,7 +1,7 @@
 /** The operations of a history in which clients use the ledger. Amounts are centavos. */
 import { z } from 'zod';
-import { callType, eventType, LongText, ShortText as name } from '../../chaos/plugin.ts';
-import type { Call, Op, Outcome } from '../../chaos/plugin.ts';
+import { callType, eventType, LongText, ShortText as name } from 'aethel-chaos/plugin';
+import type { Call, Op, Outcome } from 'aethel-chaos/plugin';
 
 const list = <T extends z.ZodType>(item: T) => z.array(item).max(1_000).readonly();
 const transfer = { id: name, from: name, to: name, amount: z.number() };

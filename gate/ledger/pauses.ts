@@ -1,5 +1,5 @@
 /** What payers feel of a failure: the times between two settlements of the steady payments at one site. */
-import { Calls, type Op } from '../../chaos/plugin.ts';
+import { Calls, type Op } from 'aethel-chaos/plugin';
 import { partsOf, paymentOf } from './ops.ts';
 
 export interface Pause {

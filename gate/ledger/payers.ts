@@ -12,8 +12,8 @@ import {
   oneOf,
   poll,
   shuffled,
-} from '../../chaos/plugin.ts';
-import type { Lab, OpOf } from '../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
+import type { Lab, OpOf } from 'aethel-chaos/plugin';
 import type { LatticeCluster } from '../cluster/cluster.ts';
 import { Loops } from '../loops.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';

@@ -1,6 +1,6 @@
 /** What a history says about the ledger, as its checkers need it. */
-import { Calls } from '../../chaos/plugin.ts';
-import type { Op, OpOf, Violation } from '../../chaos/plugin.ts';
+import { Calls } from 'aethel-chaos/plugin';
+import type { Op, OpOf, Violation } from 'aethel-chaos/plugin';
 import { layoutOf, type LedgerLayout } from './layout.ts';
 import { LEDGER, partsOf, paymentOf } from './ops.ts';
 import type { Payment, Recorded, Transfer } from './ops.ts';

@@ -1,6 +1,6 @@
 /** The faults of a ledger process. A step names the node beside the process, and the process is healed afterwards. */
 import { z } from 'zod';
-import type { ActionStep, Check } from '../../chaos/plugin.ts';
+import type { ActionStep, Check } from 'aethel-chaos/plugin';
 import type { Payers } from './payers.ts';
 import type { LedgerProcess } from './process.ts';
 

@@ -6,7 +6,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { z } from 'zod';
-import { endOfLog, jsonOrText, NodeStartError, poll, type Death } from '../../chaos/plugin.ts';
+import { endOfLog, jsonOrText, NodeStartError, poll, type Death } from 'aethel-chaos/plugin';
 import type { Placed } from './layout.ts';
 import type { Answer, Transfer } from './ops.ts';
 import type { ClockRequest, ClockResponse } from './shifted-clock.ts';

@@ -8,11 +8,11 @@ import {
   makeScratchDirectory,
   NodeStartError,
   removeLabDirectory,
-} from '../../chaos/plugin.ts';
-import type { Death } from '../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
+import type { Death } from 'aethel-chaos/plugin';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import { freePorts } from '../cluster/processes/free-ports.ts';
-import { TcpProxy } from '../../chaos/plugin.ts';
+import { TcpProxy } from 'aethel-chaos/plugin';
 import { layoutOf, type LedgerLayout, type Placed } from './layout.ts';
 import { LedgerProcess } from './process.ts';
 

@@ -1,6 +1,6 @@
 /** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
-import { evidenceOf, FAULT, outcomeLane, ScenarioUnsupportedError } from '../../chaos/plugin.ts';
-import type { Claims, Workload } from '../../chaos/plugin.ts';
+import { evidenceOf, FAULT, outcomeLane, ScenarioUnsupportedError } from 'aethel-chaos/plugin';
+import type { Claims, Workload } from 'aethel-chaos/plugin';
 import { contextOf, type Context } from '../context.ts';
 import { Claim } from '../settings.ts';
 import { keepWriting } from '../steps.ts';

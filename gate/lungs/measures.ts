@@ -2,8 +2,8 @@
  * What is measured of a single fault, while it is in force and when it is lifted. Faults that overlap others are not
  * measured, because their times would mean nothing. Checkers compare the times with their budgets.
  */
-import { isCut } from '../../chaos/plugin.ts';
-import type { FaultSpec } from '../../chaos/plugin.ts';
+import { isCut } from 'aethel-chaos/plugin';
+import type { FaultSpec } from 'aethel-chaos/plugin';
 import { BUDGETS_MS, modeAfterCut } from '../budgets.ts';
 import { lungsOf } from '../cluster/lungs.ts';
 import { until } from '../steps.ts';

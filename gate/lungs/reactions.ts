@@ -1,8 +1,8 @@
 /**
  * Watches how the nodes react to each fault: their modes, the lung that carries, and the probes that go with the fault.
  */
-import { allOrFirstError } from '../../chaos/plugin.ts';
-import type { Claims, Injection } from '../../chaos/plugin.ts';
+import { allOrFirstError } from 'aethel-chaos/plugin';
+import type { Claims, Injection } from 'aethel-chaos/plugin';
 import { BUDGETS_MS } from '../budgets.ts';
 import { forgetDeparted } from '../departed-members.ts';
 import type { ProbeSteps } from './probes/probe.ts';

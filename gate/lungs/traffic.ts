@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
-import { errorMessage } from '../../chaos/plugin.ts';
+import { errorMessage } from 'aethel-chaos/plugin';
 import { eventually } from '../eventually.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';

@@ -4,8 +4,8 @@
  */
 import { isLinkedWithAll } from '../cluster/linked.ts';
 import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
-import { budgetOf, Duration, LAB } from '../../chaos/plugin.ts';
-import type { Chapter, Claims, Clients, FaultWatch, Injection, Workload } from '../../chaos/plugin.ts';
+import { budgetOf, Duration, LAB } from 'aethel-chaos/plugin';
+import type { Chapter, Claims, Clients, FaultWatch, Injection, Workload } from 'aethel-chaos/plugin';
 import { z } from 'zod';
 import { OBSERVED } from '../observations.ts';
 import { budgets } from './checkers/budgets.ts';

@@ -2,8 +2,8 @@
  * Turns a pair of faults into the steps of one round. The cluster does not recover between the two faults. The second
  * fault hits a node of one site, and the circumstance applies to its neighbour, the other node of that site.
  */
-import { oneOf, shuffled } from '../../chaos/plugin.ts';
-import type { Planned, StepBody } from '../../chaos/plugin.ts';
+import { oneOf, shuffled } from 'aethel-chaos/plugin';
+import type { Planned, StepBody } from 'aethel-chaos/plugin';
 import { layoutOf, sidesOf } from '../ledger/layout.ts';
 import { createCut } from '../scenarios/ledger.ts';
 import { createLedgerSteps } from './state-faults.ts';

@@ -2,8 +2,8 @@
  * The scenarios that combine two faults while payments run. Serious bugs hide where two recovery features meet, and a
  * scenario with one fault cannot reach them. ./state-faults.ts has the faults, and ./pair.ts has the steps of one pair.
  */
-import { scheduled, ScenarioUnsupportedError, shuffled } from '../../chaos/plugin.ts';
-import type { PlanContext, Planned, Scenario } from '../../chaos/plugin.ts';
+import { scheduled, ScenarioUnsupportedError, shuffled } from 'aethel-chaos/plugin';
+import type { PlanContext, Planned, Scenario } from 'aethel-chaos/plugin';
 import { LEDGER_SETTINGS, requireLedgerNodes } from '../scenarios/ledger.ts';
 import { CIRCUMSTANCES, planPair } from './pair.ts';
 import type { Pair } from './pair.ts';

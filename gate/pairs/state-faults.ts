@@ -2,8 +2,8 @@
  * The faults that change state, of which pairs are made. Each fault hits a machine: a node, together with the ledger
  * process beside it. To add a fault to all pairs, add it to `STATE_FAULTS`.
  */
-import { oneOf } from '../../chaos/plugin.ts';
-import type { StepBody } from '../../chaos/plugin.ts';
+import { oneOf } from 'aethel-chaos/plugin';
+import type { StepBody } from 'aethel-chaos/plugin';
 import { layoutOf } from '../ledger/layout.ts';
 import { PROCESS_FAULTS } from '../ledger/process-faults.ts';
 import type { ProcessFaultName } from '../ledger/process-faults.ts';

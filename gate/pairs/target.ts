@@ -1,5 +1,5 @@
 /** `npm run chaos:pairs`: the lattice, with all pairs of faults as its gate. `--shard` divides that gate. */
-import type { Target } from '../../chaos/plugin.ts';
+import type { Target } from 'aethel-chaos/plugin';
 import { LATTICE } from '../target.ts';
 import { ALL_PAIRS } from './scenarios.ts';
 

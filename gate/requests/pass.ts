@@ -4,7 +4,7 @@
  * all rights. Each answer is recorded as a probe (../lungs/checkers/probed.ts).
  */
 import { Problem } from '../../node/http/schemas.ts';
-import { oneOf, shuffled } from '../../chaos/plugin.ts';
+import { oneOf, shuffled } from 'aethel-chaos/plugin';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { HttpCalls } from '../cluster/client.ts';
 import { FACT_PREFIX } from '../keys.ts';

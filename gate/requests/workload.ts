@@ -2,8 +2,8 @@
  * The workload `requests`: one pass through requests that are generated from the OpenAPI document (pass.ts). It goes on
  * slowly while faults come and go, and sends what is left when the other clients have stopped.
  */
-import { allOrFirstError, oneOf, poll } from '../../chaos/plugin.ts';
-import type { Checker, Clients, Workload } from '../../chaos/plugin.ts';
+import { allOrFirstError, oneOf, poll } from 'aethel-chaos/plugin';
+import type { Checker, Clients, Workload } from 'aethel-chaos/plugin';
 import { contextOf } from '../context.ts';
 import type { Context } from '../context.ts';
 import { Loops } from '../loops.ts';

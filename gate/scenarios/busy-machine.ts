@@ -1,5 +1,5 @@
 /** Busy processes beside every node: forty in all, however many nodes there are. */
-import { scheduled } from '../../chaos/plugin.ts';
+import { scheduled } from 'aethel-chaos/plugin';
 
 export const busyMachine = scheduled({
   name: 'busy-machine',

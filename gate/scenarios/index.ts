@@ -1,7 +1,7 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
-import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from '../../chaos/plugin.ts';
-import type { GateEntry, Scenario } from '../../chaos/plugin.ts';
+import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from 'aethel-chaos/plugin';
+import type { GateEntry, Scenario } from 'aethel-chaos/plugin';
 import { busyMachine } from './busy-machine.ts';
 import { ALL_PAIRS, pairsSample } from '../pairs/scenarios.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';

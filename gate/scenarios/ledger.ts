@@ -1,13 +1,6 @@
 /** The scenarios of the ledger: every single failure, a sample of them for the gate, and random faults. */
-import {
-  drawFaults,
-  oneOf,
-  ScenarioUnsupportedError,
-  scheduled,
-  shuffled,
-  split,
-} from '../../chaos/plugin.ts';
-import type { PlanContext, Planned, StepBody } from '../../chaos/plugin.ts';
+import { drawFaults, oneOf, ScenarioUnsupportedError, scheduled, shuffled, split } from 'aethel-chaos/plugin';
+import type { PlanContext, Planned, StepBody } from 'aethel-chaos/plugin';
 import { onLungs } from '../cluster/lungs.ts';
 import { layoutOf, LEDGER_NODES_MIN, sidesOf } from '../ledger/layout.ts';
 

@@ -1,6 +1,6 @@
 /** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
 import { LIE_NAMES } from '../../sim/lies/table.ts';
-import { scheduled, shuffled } from '../../chaos/plugin.ts';
+import { scheduled, shuffled } from 'aethel-chaos/plugin';
 
 /** Long enough for a session with each honest node. */
 const EACH_MS = 3_000;

@@ -1,5 +1,5 @@
 /** Random faults drawn from a seed, for any duration, under many writes. */
-import { drawFaults, scheduled } from '../../chaos/plugin.ts';
+import { drawFaults, scheduled } from 'aethel-chaos/plugin';
 
 export const random = scheduled({
   name: 'random',

@@ -1,6 +1,6 @@
 /** The steps of `rolling-restart`, in a cluster that starts from an image that the user names. */
-import { ScenarioUnsupportedError, scheduled, UsageError } from '../../chaos/plugin.ts';
-import type { Scenario } from '../../chaos/plugin.ts';
+import { ScenarioUnsupportedError, scheduled, UsageError } from 'aethel-chaos/plugin';
+import type { Scenario } from 'aethel-chaos/plugin';
 
 /** @param from null: the scenario can judge and replay a run, but cannot schedule one */
 export function rollingUpgrade(from: string | null): Scenario {

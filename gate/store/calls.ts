@@ -1,6 +1,6 @@
 /** The calls of the store's clients, as a history has them. A label stands for a value; a delete has null instead. */
 import { z } from 'zod';
-import { callType, ShortText, Timestamp } from '../../chaos/plugin.ts';
+import { callType, ShortText, Timestamp } from 'aethel-chaos/plugin';
 
 export const key = z.string().max(512);
 export const label = ShortText.nullable();

@@ -3,7 +3,7 @@
  * in turn. They run from the steady state to the end, whatever faults do. A script that hangs holds up no other. It
  * misses its own turns, so the load falls when the machine is slow.
  */
-import { allOrFirstError } from '../../chaos/plugin.ts';
+import { allOrFirstError } from 'aethel-chaos/plugin';
 import { Generator } from './generator.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';

@@ -8,7 +8,7 @@ import { isExpiry } from '../../node/protocol/state/expiry.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { NodeClient } from '../cluster/client.ts';
-import { jsonOrText, poll } from '../../chaos/plugin.ts';
+import { jsonOrText, poll } from 'aethel-chaos/plugin';
 import { labelOf } from '../keys.ts';
 import type { Member } from '../member.ts';
 import { foundOf } from './recorder.ts';

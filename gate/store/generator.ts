@@ -10,7 +10,7 @@
  */
 import { KEY_BYTES_MAX } from '../../node/http/schemas.ts';
 import { drawNumberText, drawText, drawTtlMs, TTL_MAX_MS } from '../../sim/generated-values.ts';
-import { allOrFirstError, oneOf } from '../../chaos/plugin.ts';
+import { allOrFirstError, oneOf } from 'aethel-chaos/plugin';
 import { HOT_PREFIX, LARGE, LARGEST, NUMBER } from '../keys.ts';
 import type { ClientModules } from '../loops.ts';
 import type { Member, OtherCaller } from '../member.ts';

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { errorMessage } from '../../chaos/plugin.ts';
+import { errorMessage } from 'aethel-chaos/plugin';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import type { Context } from '../context.ts';
 import type { OwnCluster } from '../faults/own-cluster.ts';

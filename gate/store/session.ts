@@ -2,7 +2,7 @@
  * What one run of a script can do. It has keys of its own, and each step waits until its node runs. So a step may come
  * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
  */
-import { allOrFirstError, shuffled } from '../../chaos/plugin.ts';
+import { allOrFirstError, shuffled } from 'aethel-chaos/plugin';
 import type { Range } from '../../client/index.ts';
 import type { Member } from '../member.ts';
 import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';

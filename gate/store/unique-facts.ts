@@ -6,7 +6,7 @@
  * cut holds back, and finds all that arrive together with one listing.
  */
 import { FACT_PREFIX } from '../keys.ts';
-import { FAULT, oneOf } from '../../chaos/plugin.ts';
+import { FAULT, oneOf } from 'aethel-chaos/plugin';
 import { Loops } from '../loops.ts';
 import type { Member } from '../member.ts';
 import type { WriteOptions } from './recorder.ts';

@@ -2,7 +2,7 @@
  * The workload `store`: clients use the whole API of every node, and a model judges the answers. The roots are
  * compared after each chapter, and the whole states at the end.
  */
-import type { Workload } from '../../chaos/plugin.ts';
+import type { Workload } from 'aethel-chaos/plugin';
 import { closeContext, contextOf } from '../context.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { BUDGETS_MS } from '../budgets.ts';

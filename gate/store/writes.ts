@@ -1,5 +1,5 @@
 /** The writes of single keys that a call of the store makes. */
-import type { Call } from '../../chaos/plugin.ts';
+import type { Call } from 'aethel-chaos/plugin';
 import { STORE } from './calls.ts';
 import type { Acks } from './calls.ts';
 

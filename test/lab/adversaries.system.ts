@@ -3,7 +3,7 @@
  *
  *     npm run test:system -- lab/adversaries [-t sound | -t weakened | -t NAME]
  */
-import type { Backend } from '../../chaos/plugin.ts';
+import type { Backend } from 'aethel-chaos/plugin';
 import { ViolationError } from './adversaries/arena.ts';
 import { fight } from './adversaries/fight.ts';
 import { ADVERSARIES } from './adversaries/table.ts';

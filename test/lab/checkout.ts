@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { withoutAssertions } from '../mutants/bugs.ts';
 import { newDirectory } from '../support/directory.ts';
 import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../../gate/cluster/containers/image.ts';
-import type { Backend } from '../../chaos/plugin.ts';
+import type { Backend } from 'aethel-chaos/plugin';
 import type { Build } from '../../gate/target.ts';
 import { edited, pointsIn } from '../../gate/byzantine/edits.ts';
 import type { Edit } from '../../gate/byzantine/edits.ts';

@@ -2,8 +2,8 @@
  * Tests the lab on etcd: plants a defect between the lab and the target, which the lab must notice. The same
  * experiment runs first without a defect, because otherwise a lab that fails everything would score best.
  */
-import { failedIn, readDescription, targetOf } from '../../chaos/plugin.ts';
-import type { Adapter, Fault, FaultKind, Run, Target } from '../../chaos/plugin.ts';
+import { failedIn, readDescription, targetOf } from 'aethel-chaos/plugin';
+import type { Adapter, Fault, FaultKind, Run, Target } from 'aethel-chaos/plugin';
 import { playOnce } from './play-once.ts';
 
 /** A planted defect treats the nth request differently: every nth write, or the nth read of a key. */

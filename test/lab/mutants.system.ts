@@ -7,8 +7,8 @@
  * `CLUSTER` names the backend (default: processes), `SEED` repeats a run, and `SCENARIO` selects one scenario.
  */
 import { randomInt } from 'node:crypto';
-import { failedIn } from '../../chaos/plugin.ts';
-import type { Backend, Scenario } from '../../chaos/plugin.ts';
+import { failedIn } from 'aethel-chaos/plugin';
+import type { Backend, Scenario } from 'aethel-chaos/plugin';
 import { SCENARIOS } from '../../gate/scenarios/index.ts';
 import { lattice, type Build } from '../../gate/target.ts';
 import { withCheckout } from './checkout.ts';

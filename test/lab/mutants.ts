@@ -2,7 +2,7 @@
  * Nodes with a planted bug. A lab that passes everything proves nothing: each mutant must fail a scenario of the gate
  * or of the pairs, in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
  */
-import type { Backend } from '../../chaos/plugin.ts';
+import type { Backend } from 'aethel-chaos/plugin';
 import type { PromiseId } from '../../gate/promises.ts';
 import {
   dropsAcknowledged,

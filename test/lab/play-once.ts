@@ -1,7 +1,7 @@
 /** One round of a scenario. Its report stays in chaos-results. */
 import path from 'node:path';
-import { runAndReport } from '../../chaos/plugin.ts';
-import type { Run, RunOptions } from '../../chaos/plugin.ts';
+import { runAndReport } from 'aethel-chaos/plugin';
+import type { Run, RunOptions } from 'aethel-chaos/plugin';
 
 export function playOnce(
   options: Pick<RunOptions, 'target' | 'scenario' | 'backend' | 'seed'>,

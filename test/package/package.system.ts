@@ -130,7 +130,7 @@ describe('the release', () => {
     expect(rendered).toBe(await render(path.join(ROOT, 'kubernetes/chart')));
   });
 
-  it('has a lab without the node, the simulator and the gate, which verifies their packs only with their target', async () => {
+  it('has a lab with nothing of the lattice, which therefore cannot verify its packs', async () => {
     const lab = path.join(project.directory, 'node_modules/aethel-chaos');
     expect(read(lab, 'package.json')).not.toMatch(/libp2p|lmdb|express|sodium|multiformats/);
     // esbuild names each source file of a bundle in a comment.

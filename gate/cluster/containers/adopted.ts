@@ -13,8 +13,8 @@ import {
   poll,
   PROJECT_LABEL,
   SERVICE_LABEL,
-} from '../../../chaos/plugin.ts';
-import type { Death } from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
+import type { Death } from 'aethel-chaos/plugin';
 import { LATTICE_SERVICE } from '../ports.ts';
 import { ContainerCluster } from './cluster.ts';
 

@@ -23,7 +23,7 @@ import {
   NUMBER_LABEL,
   runToEnd,
   Serial,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import type {
   Capability,
   Changes,
@@ -31,7 +31,7 @@ import type {
   Inspection,
   NetworkHooks,
   Replica,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import { Bank } from '../bank.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
 import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';

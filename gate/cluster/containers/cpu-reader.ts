@@ -2,8 +2,8 @@
  * Reads the processor times of all nodes on the engine's machine, which may be a virtual one. One container without
  * privileges sees the processes there. Its shell stays open and starts no process for a sample.
  */
-import { attach, FAULTS_IMAGE, labelsOf, Shell } from '../../../chaos/plugin.ts';
-import type { NodeModules } from '../../../chaos/plugin.ts';
+import { attach, FAULTS_IMAGE, labelsOf, Shell } from 'aethel-chaos/plugin';
+import type { NodeModules } from 'aethel-chaos/plugin';
 import { parseCpuTimes } from '../cpu-times.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';
 import type { LatticeContainer } from './node.ts';

@@ -1,5 +1,5 @@
 /** Proves a delay between nodes by the time to the first byte of a new connection. */
-import type { Check, ContainerNode, DelaySpec } from '../../../chaos/plugin.ts';
+import type { Check, ContainerNode, DelaySpec } from 'aethel-chaos/plugin';
 import { lungsOf } from '../lungs.ts';
 import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 

@@ -6,10 +6,11 @@ ARG NODE_IMAGE=scratch
 FROM ${BASE_IMAGE} AS packages
 WORKDIR /source
 COPY --chmod=644 package.json package-lock.json .npmrc ./
+COPY node/package.json node/
 RUN --mount=type=cache,target=/root/.npm,sharing=locked \
     --mount=type=secret,id=ca \
     if [ -s /run/secrets/ca ]; then export NODE_EXTRA_CA_CERTS=/run/secrets/ca; fi; \
-    npm ci --omit=dev && rm -rf node_modules/node-linux-*
+    npm ci --workspace node --omit=dev
 
 FROM ${NODE_IMAGE}
 COPY --from=packages /source /source

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { BackendUnavailableError, ensureImage, inspectImage } from '../../../chaos/plugin.ts';
+import { BackendUnavailableError, ensureImage, inspectImage } from 'aethel-chaos/plugin';
 
 export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
 export const NODE_IMAGE = nodeImageOf();

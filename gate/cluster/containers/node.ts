@@ -8,7 +8,7 @@ import {
   KILLED,
   NodeStartError,
   runToEnd,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import type {
   Answer,
   Death,
@@ -18,7 +18,7 @@ import type {
   StateChange,
   StateChecksums,
   StopReport,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
 import type { Bank } from '../bank.ts';
 import { isCrash } from '../crash.ts';

@@ -3,8 +3,8 @@
  * proxy as a node would, and must find exactly what all faults together intend.
  */
 import net from 'node:net';
-import { checkMatrix } from '../../../chaos/plugin.ts';
-import type { Check, LinkCondition as Condition, Reach, TcpProxy } from '../../../chaos/plugin.ts';
+import { checkMatrix } from 'aethel-chaos/plugin';
+import type { Check, LinkCondition as Condition, Reach, TcpProxy } from 'aethel-chaos/plugin';
 import type { Lung } from '../lungs.ts';
 
 /** The path that `from` uses to dial `to` over one lung. */

@@ -2,7 +2,7 @@
  * The capability `cut` of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
-import { coversPort, evidenceOf, holdsGrudge, isMutual, OWN_TRAFFIC, poll } from '../../../chaos/plugin.ts';
+import { coversPort, evidenceOf, holdsGrudge, isMutual, OWN_TRAFFIC, poll } from 'aethel-chaos/plugin';
 import type {
   Check,
   CutSpec,
@@ -11,8 +11,8 @@ import type {
   Fault,
   Injected,
   Network,
-} from '../../../chaos/plugin.ts';
-import type { LinkCondition as Condition, ProxyCounts } from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
+import type { LinkCondition as Condition, ProxyCounts } from 'aethel-chaos/plugin';
 import type { Demand, Link, Links } from './links.ts';
 import { IDLE_PORTS } from '../ports.ts';
 import { lungsOf } from '../lungs.ts';

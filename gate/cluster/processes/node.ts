@@ -16,7 +16,7 @@ import {
   NodeStartError,
   parseProcStat,
   poll,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import type {
   Answer,
   Death,
@@ -27,7 +27,7 @@ import type {
   StateChange,
   StateChecksums,
   StopReport,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import type { Bank } from '../bank.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 import { watchStart } from '../watch-start.ts';

@@ -23,7 +23,7 @@ import type {
   StateChange,
   StateChecksums,
   StopReport,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import { LATTICE_PORTS } from '../ports.ts';
 import { SimulatedClient } from './client.ts';
 import { networkOf } from './network.ts';

@@ -2,7 +2,7 @@
 import type { Faults } from '../../../sim/faults.ts';
 import type { Host } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
-import { coversPort, evidenceOf } from '../../../chaos/plugin.ts';
+import { coversPort, evidenceOf } from 'aethel-chaos/plugin';
 import type {
   Check,
   CutSpec,
@@ -12,7 +12,7 @@ import type {
   FaultSpec,
   Network,
   Time,
-} from '../../../chaos/plugin.ts';
+} from 'aethel-chaos/plugin';
 import type { Lung } from '../lungs.ts';
 
 interface Simulator {

@@ -8,7 +8,7 @@ import type { PromiseId, Violation } from '../../../sim/checks.ts';
 import { haveEqualRoots } from '../../../sim/cluster.ts';
 import type { Host } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
-import type { Death } from '../../../chaos/plugin.ts';
+import type { Death } from 'aethel-chaos/plugin';
 
 /** Virtual time for the last flushes, and for tombstones that are being collected. A guess. */
 const SETTLE_MS = 5_000;

@@ -3,8 +3,8 @@
  * nodes it is three times that, on the unstarved clock; a miss below the limit is only counted. With
  * strict timing, real nodes must also meet their budgets, over enough samples.
  */
-import { judged, LAB, seriesOf, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Checking, Condition, Finding, Op, OpOf, Violation } from '../../../chaos/plugin.ts';
+import { judged, LAB, seriesOf, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Condition, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
 import { RECOVERY } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';

@@ -6,8 +6,8 @@
  * A node that has lost its state must first fetch a store of any size. Until the recovery, only `limits` bounds that.
  * A node that was down when the writer was admitted refuses the writer until it gets that admission from a member.
  */
-import { Calls, FAULT, judged, LAB, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Checking, Finding, Op, Violation } from '../../../chaos/plugin.ts';
+import { Calls, FAULT, judged, LAB, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { FACT_PREFIX } from '../../keys.ts';
 import { Reachability } from '../../reachability.ts';

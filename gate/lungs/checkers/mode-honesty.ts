@@ -10,8 +10,8 @@
  *   a third node would hide a broken link from every other checker.
  */
 import type { SyncMode } from '../../../node/protocol/events.ts';
-import { judged, LAB, sometimes, unknown } from '../../../chaos/plugin.ts';
-import type { Checker, Checking, Finding, Op, OpOf, Violation } from '../../../chaos/plugin.ts';
+import { judged, LAB, sometimes, unknown } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';

@@ -2,8 +2,8 @@
  * Checkers of probes. A probe is one question to a node, with the answers that are right. A wrong answer fails. No
  * answer leaves the verdict open. So does a wrong answer to a control, which shows that the other probes could work.
  */
-import { judged, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, OpOf } from '../../../chaos/plugin.ts';
+import { judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, OpOf } from 'aethel-chaos/plugin';
 import type { PromiseId } from '../../promises.ts';
 import { OBSERVED } from '../../observations.ts';
 

@@ -1,6 +1,6 @@
 /** What the captured traffic between members shows (../traffic.ts): which lung carries, and that nobody can read it. */
-import { judged, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Finding } from '../../../chaos/plugin.ts';
+import { judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Finding } from 'aethel-chaos/plugin';
 
 import type { Traffic } from '../../observations.ts';
 import { OBSERVED } from '../../observations.ts';

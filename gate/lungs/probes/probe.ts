@@ -1,5 +1,5 @@
 /** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
-import { jsonOrText } from '../../../chaos/plugin.ts';
+import { jsonOrText } from 'aethel-chaos/plugin';
 import { fetchFromNode } from '../../cluster/probe-fetch.ts';
 import type { Probe } from '../../observations.ts';
 import type { Member } from '../../member.ts';

@@ -1,5 +1,5 @@
 /** Which probes go with which fault. They run on real nodes, in scenarios that claim their checker. */
-import type { Claims, Injection } from '../../../chaos/plugin.ts';
+import type { Claims, Injection } from 'aethel-chaos/plugin';
 import { forgery } from './forgery.ts';
 import { fullDisk } from './full-disk.ts';
 import { newcomer } from './newcomer.ts';

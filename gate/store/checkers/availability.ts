@@ -5,8 +5,8 @@
  * the node, slowed it or filled its disk does not count. Nor does time in which a node that has lost its store cannot
  * reach the members that refill it.
  */
-import { Calls, judged, LAB, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Checking, Finding, Op, Violation } from '../../../chaos/plugin.ts';
+import { Calls, judged, LAB, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { excuses, FaultWindows, findRefillDelays } from '../../windows.ts';
 import { BUDGETS_MS, limitMs } from '../../budgets.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';

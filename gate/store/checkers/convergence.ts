@@ -4,8 +4,8 @@
  */
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { judged, LAB, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Checking, Finding, Op } from '../../../chaos/plugin.ts';
+import { judged, LAB, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Finding, Op } from 'aethel-chaos/plugin';
 import { OBSERVED } from '../../observations.ts';
 
 export const convergence: Checker = {

@@ -6,8 +6,8 @@
  */
 import { hash } from 'node:crypto';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { judged, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Checking, Finding, Op, OpOf, Violation } from '../../../chaos/plugin.ts';
+import { judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
 import { OBSERVED } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 

@@ -2,8 +2,8 @@
  * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
  * judges do not count, nor writes that need other members, nor those of other callers who lack the right.
  */
-import { Calls, judged, unknown } from '../../../chaos/plugin.ts';
-import type { Checker, Checking, Finding, Op, Violation } from '../../../chaos/plugin.ts';
+import { Calls, judged, unknown } from 'aethel-chaos/plugin';
+import type { Checker, Checking, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { writesOf } from '../writes.ts';
 
 export const noFailedWrites: Checker = {

@@ -4,8 +4,8 @@
  */
 import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
-import { Calls, jsonOrText, judged, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Violation } from '../../../chaos/plugin.ts';
+import { Calls, jsonOrText, judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Violation } from 'aethel-chaos/plugin';
 import { labelOf } from '../../keys.ts';
 import { STORE } from '../calls.ts';
 

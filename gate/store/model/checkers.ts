@@ -1,6 +1,6 @@
 /** One checker for each property. All of them ask the same model. */
-import { judged, sometimes } from '../../../chaos/plugin.ts';
-import type { Checker, Condition, Finding } from '../../../chaos/plugin.ts';
+import { judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Condition, Finding } from 'aethel-chaos/plugin';
 import { PROPERTIES, SITUATIONS } from './properties.ts';
 import type { Property } from './properties.ts';
 import { StoreModel } from './store.ts';

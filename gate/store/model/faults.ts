@@ -4,7 +4,7 @@
  */
 import { cutsLink, excuses, isAnythingStarted } from '../../windows.ts';
 import type { FaultWindow } from '../../windows.ts';
-import { holdsGrudge } from '../../../chaos/plugin.ts';
+import { holdsGrudge } from 'aethel-chaos/plugin';
 import type { Write } from '../writes.ts';
 
 /** For how long a member counts after SIGTERM, and while it is silent (docs/how-to/members.md). */

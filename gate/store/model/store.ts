@@ -5,8 +5,8 @@
  */
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { Calls, LAB } from '../../../chaos/plugin.ts';
-import type { Call, CallOf, Op, OpOf, Violation } from '../../../chaos/plugin.ts';
+import { Calls, LAB } from 'aethel-chaos/plugin';
+import type { Call, CallOf, Op, OpOf, Violation } from 'aethel-chaos/plugin';
 import { FaultWindows } from '../../windows.ts';
 import { writesOf } from '../writes.ts';
 import type { Write } from '../writes.ts';

@@ -1,8 +1,8 @@
 /** Lets one adversary attack a new cluster. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newRunId, NodeStartError } from '../../../chaos/plugin.ts';
-import type { Backend } from '../../../chaos/plugin.ts';
+import { newRunId, NodeStartError } from 'aethel-chaos/plugin';
+import type { Backend } from 'aethel-chaos/plugin';
 import { openCluster } from '../../../gate/cluster/open.ts';
 import type { Build } from '../../../gate/target.ts';
 import type { Adversary } from './adversary.ts';

@@ -14,7 +14,7 @@ import { parseArgs } from 'node:util';
 import { parseDocument } from 'yaml';
 import { CHECKOUT } from '../../../gate/cluster/containers/image.ts';
 import type { Build } from '../../../gate/target.ts';
-import { main } from '../../../chaos/plugin.ts';
+import { main } from 'aethel-chaos/plugin';
 import { newDirectory } from '../../support/directory.ts';
 import { withCheckout } from '../checkout.ts';
 import { pageOf, summaryOf } from './page.ts';
