@@ -82,7 +82,7 @@ describe('a run of another machine or PID namespace', () => {
       listContainers: async () => Array.from(labels, ([Id, Labels]) => ({ Id, Labels, Names: [] })),
       listNetworks: async () => [],
       listVolumes: async () => ({ Volumes: [] }),
-      getContainer: (id: string) => ({ remove: async () => labels.delete(id) }),
+      getContainer: (id: string) => ({ kill: async () => undefined, remove: async () => labels.delete(id) }),
     };
     return { container: { dockerode } } as unknown as ContainerRuntimeClient;
   }

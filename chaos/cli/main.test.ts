@@ -41,7 +41,7 @@ describe('npm run chaos', () => {
       /^✓ p2p-cut +sync_mode P2P → HTTP in \d\.\d s, back in \d\.\d s; Merkle roots equal after \d\.\d s$/m,
     );
     expect(gate.output).toMatch(/^- p2p-start +skipped: .*\n✓ p2p-cut .*\n✓ halves .*\n✓ node-kill /m);
-    expect(gate.output).toMatch(/^left out \(19\): swarm, one-lung, .*\n.*npm run chaos:full$/m);
+    expect(gate.output).toMatch(/^left out \(20\): swarm, clock-jump, one-lung, .*\n.*npm run chaos:full$/m);
     expect(gate.output.split('\n').length).toBeLessThanOrEqual(30);
   });
 
@@ -118,7 +118,7 @@ describe('npm run chaos', () => {
 
       const { code, output } = await chaos('verify', 'quick.tar.gz', '--whole-gate');
       expect(output).toMatch(scopeLine);
-      expect(output).toMatch(/^PARTIAL: 19 .*^INTACT.*^NOT THE WHOLE GATE/ms);
+      expect(output).toMatch(/^PARTIAL: 20 .*^INTACT.*^NOT THE WHOLE GATE/ms);
       expect(code).toBe(2);
     },
     LIMIT_MS,
