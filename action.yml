@@ -4,14 +4,14 @@ inputs:
   target:
     description: the file that describes the project
     required: true
-  experiment:
-    description: an experiment of the target's gate, or a file; without it, the whole gate runs
+  scenario:
+    description: a scenario of the target's gate, or a file; without it, the whole gate runs
     default: ''
   seed:
     description: decides which nodes are hit; default random
     default: ''
   allow-skip:
-    description: experiments of the gate that may be unsupported on this runner, separated by blanks
+    description: scenarios of the gate that may be unsupported on this runner, separated by blanks
     default: ''
   artifact:
     description: name of the artifact with the reports
@@ -31,7 +31,7 @@ runs:
       shell: bash
       env:
         AETHEL_LAB_TARGET: ${{ inputs.target }}
-        AETHEL_LAB_EXPERIMENT: ${{ inputs.experiment }}
+        AETHEL_LAB_SCENARIO: ${{ inputs.scenario }}
         AETHEL_LAB_SEED: ${{ inputs.seed }}
         AETHEL_LAB_ALLOW_SKIP: ${{ inputs.allow-skip }}
       run: |

@@ -3,9 +3,9 @@
 #   AETHEL_LAB_REPOSITORY   where git finds this repository
 #   AETHEL_LAB_COMMIT       which commit of it
 #   AETHEL_LAB_TARGET       the file that describes the project
-#   AETHEL_LAB_EXPERIMENT   an experiment of the target's gate, or a file; without it, the whole gate runs
+#   AETHEL_LAB_SCENARIO   a scenario of the target's gate, or a file; without it, the whole gate runs
 #   AETHEL_LAB_SEED         decides which nodes are hit; default random
-#   AETHEL_LAB_ALLOW_SKIP   experiments of the gate that may be unsupported on this runner, separated by blanks
+#   AETHEL_LAB_ALLOW_SKIP   scenarios of the gate that may be unsupported on this runner, separated by blanks
 #
 # The service docker:dind needs a privileged runner. If your runner mounts its own engine's socket instead, set
 # `services: []` and the variable `DOCKER_HOST: unix:///var/run/docker.sock` in your job.

@@ -279,14 +279,14 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
     }),
   },
   'target <check|schema> [file]': {
-    says: 'check a target, and start nothing; `target schema [experiment]` prints a JSON Schema',
+    says: 'check a target, and start nothing; `target schema [scenario]` prints a JSON Schema',
     options: ['json'],
     read: ({ json }, [verb, what]) => {
       if (verb === 'schema' && json) refuse('a schema is JSON already; leave out --json');
       if (verb === 'check' && what !== undefined) return { command: 'target-check', target: what };
-      if (verb === 'schema' && (what === undefined || what === 'experiment'))
+      if (verb === 'schema' && (what === undefined || what === 'scenario'))
         return { command: 'target-schema', of: what ?? 'target' };
-      return refuse('use target check <file>, target schema or target schema experiment');
+      return refuse('use target check <file>, target schema or target schema scenario');
     },
   },
   'pack <run>': {

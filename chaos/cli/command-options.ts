@@ -17,7 +17,7 @@ export type Command =
   | { readonly command: 'export'; readonly run: string; readonly workload: string; readonly results: string }
   | ({ readonly command: 'pack' } & PackOptions)
   | { readonly command: 'target-check'; readonly target: string }
-  | { readonly command: 'target-schema'; readonly of: 'target' | 'experiment' }
+  | { readonly command: 'target-schema'; readonly of: 'target' | 'scenario' }
   | ({ readonly command: 'new'; readonly compose: readonly string[]; readonly out: string } & ScaffoldChoices)
   | ({ readonly command: 'verify'; readonly target: Choices['target'] } & VerifyOptions)
   | { readonly command: 'list'; readonly target: Choices['target'] }

@@ -30,7 +30,7 @@ replace('../core/run/run-directory.ts', () => ({
   readRunPlan: () => ({ schedule: { settings: {} } }),
   readResults: (name: string) => ({
     ...sampleResults(),
-    ...(name === 'experiment' && { target: 'shop', scenario: 'kill' }),
+    ...(name === 'shop-run' && { target: 'shop', scenario: 'kill' }),
     verdict: 'fail',
     checks: [{ checker: 'broken', verdict: 'fail' }],
   }),
@@ -61,7 +61,7 @@ beforeEach(() => {
 });
 afterEach(() => jest.restoreAllMocks());
 
-it.each(['shrink scenario', 'shrink experiment --target shop'])(
+it.each(['shrink lattice-run', 'shrink shop-run --target shop'])(
   '%s exits with 3 if the lab fails',
   async (line) => {
     expect(await chaos(line)).toBe(0);
@@ -75,7 +75,7 @@ it.each([
   ['gate --seed 7', 7],
   ['run', 5],
   ['gate', 5],
-])('%s plays an experiment that has seed 5 with seed %i', async (line, seed) => {
+])('%s plays a scenario that has seed 5 with seed %i', async (line, seed) => {
   await chaos(`${line} --target shop`);
   expect(run).toHaveBeenCalledWith(expect.objectContaining({ seed }));
 });

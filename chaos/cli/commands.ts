@@ -101,7 +101,7 @@ async function targetOf(
 
 async function performGate(command: GateCommand, target: Target, signal: AbortSignal): Promise<number> {
   if (target.gate.length === 0)
-    throw new UsageError(`${command.target} has no gate; use run with an experiment`);
+    throw new UsageError(`${command.target} has no gate; use run with a scenario`);
   const options = { ...gateOptionsOf(command, target, signal), verbose: command.verbose };
   const scenarioCount = runsOf(options).flatMap(({ parts }) => parts).length;
   if (scenarioCount === 0) throw new UsageError('this shard has no scenario; use fewer shards');

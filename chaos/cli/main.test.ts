@@ -164,7 +164,7 @@ describe('npm run chaos', () => {
   );
 
   it.each(['replay', 'shrink'])(
-    'opens only the target that the user names for the %s of an experiment',
+    'opens only the target that the user names for the %s of a scenario',
     async (command) => {
       const run = newDirectory();
       const write = (name: string, value: object): string => {
@@ -176,8 +176,8 @@ describe('npm run chaos', () => {
         const project = { compose: ['c.yml'], services: { s: { ports: { p: 1 } } }, clients: { port: 'p' } };
         return write(`${name}.yml`, { name: 'db', ...project, 'adapter-module': `${name}.mjs` });
       };
-      const experiment = { name: 'e', hypothesis: 'h', steps: [{ kill: 's' }] };
-      write('schedule.json', { version: 1, target: targetOf('theirs'), nodes: null, seed: 1, experiment });
+      const scenario = { name: 'e', hypothesis: 'h', steps: [{ kill: 's' }] };
+      write('schedule.json', { version: 1, target: targetOf('theirs'), nodes: null, seed: 1, scenario });
       write('results.json', { ...sampleResults(), target: 'db' });
       expect(await chaos(command, run)).toEqual({
         code: 3,

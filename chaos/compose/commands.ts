@@ -20,7 +20,7 @@ import { scaffold } from './scaffold.ts';
 import { TargetFile } from './target.ts';
 import type { Op } from '../core/history/op.ts';
 
-/** Reads the target, its experiments and its compose files, and starts nothing. @throws BadFileError */
+/** Reads the target, its scenarios and its compose files, and starts nothing. @throws BadFileError */
 export async function checkTarget(file: string): Promise<number> {
   const description = isTargetModule(file) ? null : await readChecked(file);
   const { gate } = description === null ? await importTarget(file) : targetOf(description);
@@ -28,8 +28,8 @@ export async function checkTarget(file: string): Promise<number> {
     for (const { name, needs } of BUILT_IN_FAULTS)
       if (needs && lacks[needs]) console.log(`${service} takes no ${name}: ${lacks[needs]}`);
   const names = gate.map(({ scenario }) => scenario.name);
-  addToJson({ target: file, experiments: names });
-  console.log(`${file} is valid. Its experiments: ${names.join(', ') || 'none'}`);
+  addToJson({ target: file, scenarios: names });
+  console.log(`${file} is valid. Its scenarios: ${names.join(', ') || 'none'}`);
   return EXIT_CODES.pass;
 }
 
@@ -56,7 +56,7 @@ export async function performExport(directory: string, workload: string): Promis
 }
 
 /** JSON Schema, for editors. */
-export function printSchema(of: 'target' | 'experiment'): number {
+export function printSchema(of: 'target' | 'scenario'): number {
   const schema = of === 'target' ? z.toJSONSchema(TargetFile, { io: 'input' }) : jsonSchemaOf(ANY_TARGET);
   console.log(JSON.stringify(schema, null, 2));
   return EXIT_CODES.pass;

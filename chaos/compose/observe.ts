@@ -42,7 +42,7 @@ const QUIET_MS = 1_500;
 /** A guess: generous, because a slow page must not pass for an unknown protocol. */
 const ANSWER_MS = 10_000;
 const LOOK_EVERY_MS = 500;
-/** Shorter than half the cut of the first experiment. */
+/** Shorter than half the cut of the first scenario. */
 const SPAN_MS = 2_000;
 /** From here on, the kernel hands out ports at random. */
 const EPHEMERAL = 32_768;

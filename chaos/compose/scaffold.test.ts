@@ -127,9 +127,9 @@ describe('the sources of a project', () => {
 async function drafted(services: object) {
   const project = Project.parse({ name: 'my_shop', services });
   const surveyed = await surveyOf(project, async ({ image }) => (image === 'postgres' ? ['5432/tcp'] : []));
-  const { target, experiment } = draftOf(project, { services: surveyed.filter((one) => !looksLikeJob(one)) });
+  const { target, scenario } = draftOf(project, { services: surveyed.filter((one) => !looksLikeJob(one)) });
   TargetFile.parse({ ...target, compose: ['compose.yml'] });
-  return { target, steps: experiment.steps };
+  return { target, steps: scenario.steps };
 }
 
 function published(target: number): object {

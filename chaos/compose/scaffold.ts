@@ -1,4 +1,4 @@
-/** `chaos new`: writes a first target and a first experiment for a compose project. */
+/** `chaos new`: writes a first target and a first scenario for a compose project. */
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
@@ -68,7 +68,7 @@ export async function scaffold(
   if (override !== undefined && !sources.compose.includes(override))
     progress(`not reading ${path.relative('.', override)}, like compose with -f; name it too if you use it`);
   const limit = startLimitMs !== undefined && { 'start-limit': secondsOf(startLimitMs) };
-  const { target, experiment } = await draft({ ...sources, ...limit }, options);
+  const { target, scenario } = await draft({ ...sources, ...limit }, options);
   const { name, ...fields } = target;
   const recorded = {
     compose: below(out, sources.compose),
@@ -80,9 +80,9 @@ export async function scaffold(
     steady: undefined,
     ...('module' in workload ? { module: toPortablePath(out, workload.module) } : workload),
   };
-  const whole = { name, ...recorded, ...fields, ...own, ...limit, gate: [{ experiment: 'first.yml' }] };
+  const whole = { name, ...recorded, ...fields, ...own, ...limit, gate: [{ scenario: 'first.yml' }] };
   const head = options.start === false ? GUESSED_HEAD : OBSERVED_HEAD;
-  const texts = [(own ? '' : head + STEADY_HEAD) + stringify(whole), EXPERIMENT_HEAD + stringify(experiment)];
+  const texts = [(own ? '' : head + STEADY_HEAD) + stringify(whole), SCENARIO_HEAD + stringify(scenario)];
   mkdirSync(out, { recursive: true });
   for (const [i, file] of files.entries()) writeFileSync(file, texts[i] ?? '', { flag: 'wx' });
   return files;
@@ -185,7 +185,7 @@ export function draftOf(
   if (cut === undefined && hasPeers && links.length === 0)
     tell('no cut: the services exchanged no packets while a client was asking');
   const andCut = cut || links.length > 0 ? ', and after a cut' : '';
-  const experiment = {
+  const scenario = {
     name: 'first',
     hypothesis: `The project serves again after each service was killed${andCut}.`,
     steps: [
@@ -194,7 +194,7 @@ export function draftOf(
       ...(cut === undefined ? [] : [{ isolate: nodeOf(cut), for: '5s' }]),
     ],
   };
-  return { target, experiment };
+  return { target, scenario };
 }
 
 const NO_PORT = 'no service names a port; add `expose`, or leave out --no-start';
@@ -206,7 +206,7 @@ const STEADY_HEAD = `#   steady   should fail when your users would notice:
 #            a page that needs the database is better than /health, or the run is inconclusive
 #            after a fault, every node must answer with the same class of status (2xx, 3xx or 4xx) as before
 `;
-const EXPERIMENT_HEAD = `# Steps: kill, stop, crash, freeze, isolate, link, loss, latency or dns.
+const SCENARIO_HEAD = `# Steps: kill, stop, crash, freeze, isolate, link, loss, latency or dns.
 # Each waits for the recovery from the one before. With \`at: 3s\`, it may overlap instead.
 # To limit outages, add: claims: { availability: 5s }
 `;

@@ -29,8 +29,8 @@ export function readScenario(
 /** @throws BadFileError */
 export function readGate(description: Description): readonly GateEntry[] {
   return description.gate.map((entry) => {
-    const { experiment, nodes = null, breaks } = entry;
-    const scenario = readScenario(experiment, description, entry);
+    const { scenario: file, nodes = null, breaks } = entry;
+    const scenario = readScenario(file, description, entry);
     const unclaimed = breaks.find((name) => !(name in scenario.claims));
     if (unclaimed === undefined) return { scenario, nodes, breaks };
     throw new BadFileError(

@@ -75,7 +75,7 @@ describe('the file of a target', () => {
   it.each(globSync('{chaos/examples,gate/targets}/*/target.yml', { cwd: ROOT }))(
     '%s is valid, and has a gate',
     async (file) => {
-      // The shop has most of its experiments as jest tests.
+      // The shop has most of its scenarios as jest tests.
       const fewer = file.includes('shop') ? 0 : 2;
       expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(fewer);
     },

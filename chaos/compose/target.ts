@@ -1,6 +1,6 @@
 /**
  * A target is a file that describes somebody's compose project to the lab: which services may get faults, their ports,
- * how to ask them, what they claim, and which experiments make up their gate.
+ * how to ask them, what they claim, and which scenarios make up their gate.
  *
  * @see docs/reference/targets.md
  */
@@ -47,7 +47,7 @@ const Service = z.strictObject({
 export type Service = z.infer<typeof Service>;
 
 const Entry = z.strictObject({
-  experiment: File,
+  scenario: File,
   name: Name.optional(),
   nodes: z.int().min(1).max(NODES_MAX).optional().describe('replicas of the services that clients use'),
   claims: Claims,
@@ -147,7 +147,7 @@ export async function readDescription(
     'env-files': fields['env-files'].map((name) => path.resolve(beside(name))),
     adapter: module === undefined ? probed : await importAdapter(path.resolve(beside(module))),
     operations: adapter,
-    gate: gate.map((entry) => ({ ...entry, experiment: beside(entry.experiment) })),
+    gate: gate.map((entry) => ({ ...entry, scenario: beside(entry.scenario) })),
   };
 }
 

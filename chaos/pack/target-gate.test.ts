@@ -62,7 +62,7 @@ describe('the pack of the gate of a target', () => {
   });
 });
 
-describe('the pack of an experiment', () => {
+describe('the pack of a scenario', () => {
   it.each(['etcd/calm', 'calm on 5 containers  PASS'])('named %j is refused', async (name) => {
     const [{ directory, results }] = (await gateOf([])).attempts as [Attempt];
     for (const file of readdirSync(directory).map((one) => path.join(directory, one)))
@@ -73,7 +73,7 @@ describe('the pack of an experiment', () => {
   });
 
   it('is shown under the name of its own target, even if it has the name of one of our scenarios', async () => {
-    const { directory, results } = await gateOf([], { gate: [{ scenario: experiment('p2p-cut') }] });
+    const { directory, results } = await gateOf([], { gate: [{ scenario: createScenario('p2p-cut') }] });
     const verified = await verifiedPack(directory, { ...results, run: results.gateId });
 
     expect(verified.isWholeGate).toBe(false);
@@ -83,7 +83,7 @@ describe('the pack of an experiment', () => {
   it.each(['p2p-cut', 'calm'])(
     'is refused if its target takes our name, with the scenario %s',
     async (name) => {
-      const impostor = { name: LATTICE.name, hasFixedGate: true, gate: [{ scenario: experiment(name) }] };
+      const impostor = { name: LATTICE.name, hasFixedGate: true, gate: [{ scenario: createScenario(name) }] };
       const { directory, results } = await gateOf([], impostor);
 
       expect(results.verdict).toBe('pass');
@@ -100,7 +100,7 @@ describe('the pack of an experiment', () => {
   });
 });
 
-/** Two experiments with seeds of their own. In the second one, a node crashes. */
+/** Two scenarios with seeds of their own. In the second one, a node crashes. */
 async function verifiedGate(breaks: readonly string[], forge = (_honest: GateResults): object => ({})) {
   const { directory, results } = await gateOf(breaks);
   const gate = { ...results, ...forge(results) };
@@ -114,7 +114,7 @@ async function verifiedPack(directory: string, packed: Parameters<typeof writePa
   return verifyPack(pack, null, LATTICE);
 }
 
-/** A system whose node crashes in the experiment `crash`. */
+/** A system whose node crashes in the scenario `crash`. */
 function targetOf(breaks: readonly string[]): Target {
   const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as Cluster;
   const recover = async (lab: Lab, from: number): Promise<void> =>
@@ -128,8 +128,8 @@ function targetOf(breaks: readonly string[]): Target {
       ...one,
       open: (lab) => (i === 0 ? { recover: (from) => recover(lab, from) } : null),
     })),
-    gate: [{ scenario: experiment('calm') }, { scenario: experiment('crash'), breaks }],
-    parse: () => experiment('calm'),
+    gate: [{ scenario: createScenario('calm') }, { scenario: createScenario('crash'), breaks }],
+    parse: () => createScenario('calm'),
     environment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
     open: async ({ schedule, died }) => {
       if (schedule.seed === 'crash'.length) died({ node: 'db-1', exitCode: 1, said: '' });
@@ -138,7 +138,7 @@ function targetOf(breaks: readonly string[]): Target {
   };
 }
 
-function experiment(name: string): Scenario {
+function createScenario(name: string): Scenario {
   return { ...scheduled({ name, says: 'it stays up', steps: () => [] }), seed: name.length };
 }
 

@@ -137,7 +137,7 @@ async function judgeGate(
   if (gate.verdict !== worst || manifest.verdict !== worst)
     throw new PackRefusedError(`the verdict of its runs is ${worst}, and it says ${gate.verdict}`);
   const { scope = 'unrecorded' } = gate;
-  // A target may list one experiment several times, and only its own file says which ones make up its gate.
+  // A target may list one scenario several times, and only its own file says which ones make up its gate.
   if (!isOfFixedGate(gate, target)) return { runs: judgements, missing: [], isWholeGate: false, scope };
   const counted = gate.runs.filter(({ isRepeated }) => isRepeated !== true);
   checkOnce(counted.map(({ scenario }) => scenario));
@@ -154,7 +154,7 @@ function checkOnce(names: readonly string[]): void {
   if (twice !== undefined) throw new PackRefusedError(`it counts the run ${twice} twice`);
 }
 
-/** A target's experiment may have its own seed. It passes if it broke exactly the claims it is known to break. */
+/** A target's scenario may have its own seed. It passes if it broke exactly the claims it is known to break. */
 function belongsTo(
   gate: GateResults,
   results: Results,

@@ -7,15 +7,15 @@ import { parse } from 'yaml';
 import { z } from 'zod';
 import { REPOSITORY, withRunner, type Runner } from './runner.ts';
 
-/** The whole gate, which holds, and one experiment that must fail. */
+/** The whole gate, which holds, and one scenario that must fail. */
 const CASES = [
   {
-    inputs: { target: 'target.yml', experiment: '', seed: '', 'allow-skip': 'a b' },
+    inputs: { target: 'target.yml', scenario: '', seed: '', 'allow-skip': 'a b' },
     code: 0,
     verdict: 'pass',
   },
   {
-    inputs: { target: 'target.yml', experiment: 'all.yml', seed: '7', 'allow-skip': '' },
+    inputs: { target: 'target.yml', scenario: 'all.yml', seed: '7', 'allow-skip': '' },
     code: 1,
     verdict: 'fail',
   },

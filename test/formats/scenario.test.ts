@@ -1,4 +1,5 @@
 /** The lab's files keep their meaning: the same defaults, and for one seed the same faults on the same nodes. */
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { LATTICE_SCHEMA } from '../../gate/schema.ts';
 import { readOwnScenario } from '../../gate/scenarios/index.ts';
@@ -7,6 +8,7 @@ import { readRunPlan } from '../../chaos/core/run/run-directory.ts';
 import { schemaOf } from '../../chaos/compose/schema.ts';
 import { readGate } from '../../chaos/compose/scenarios.ts';
 import { readDescription } from '../../chaos/compose/target.ts';
+import type { Description } from '../../chaos/compose/target.ts';
 import { keyOf, trialsOf } from '../../chaos/sweep/points.ts';
 import { State } from '../../chaos/sweep/sweep.ts';
 import { fixture, frozen } from './fixtures.ts';
@@ -30,13 +32,19 @@ it('knows which trials a sweep of 2.0 has played', () => {
   expect(trialsOf(points).filter((trial) => keyOf(trial) in outcomes)).toHaveLength(6);
 });
 
-it('reads the target of 1.0', async () => {
-  const target = await readDescription(fixture('target.yml'));
-  expect(plain(target)).toMatchObject(frozen('target.json'));
+it('refuses the target of 1.0, and names the line and the key that replaces `experiment`', async () => {
+  await expect(readDescription(fixture('target.yml'))).rejects.toThrow(
+    /target\.yml:37: gate\.0: Unrecognized key: "experiment"\. The valid keys are scenario, /,
+  );
 });
 
-it('makes the gate of 1.0 from the target and its experiment', async () => {
-  const target = await readDescription(fixture('target.yml'));
+it('reads the target of 1.0 with the same meaning once it is upgraded', async () => {
+  const meaning = JSON.stringify(frozen('target.json')).replaceAll('"experiment":', '"scenario":');
+  expect(plain(await readUpgradedTarget())).toMatchObject(JSON.parse(meaning) as object);
+});
+
+it('makes the gate of 1.0 from the upgraded target and its scenario', async () => {
+  const target = await readUpgradedTarget();
   const gate = readGate(target).map(({ scenario, nodes = null, breaks }) => ({
     name: scenario.name,
     breaks,
@@ -44,6 +52,12 @@ it('makes the gate of 1.0 from the target and its experiment', async () => {
   }));
   expect(gate).toMatchObject(frozen('experiment.json'));
 });
+
+/** Applies the one change that the changelog asks for. */
+function readUpgradedTarget(): Promise<Description> {
+  const file = fixture('target.yml');
+  return readDescription(file, readFileSync(file, 'utf8').replaceAll('- experiment:', '- scenario:'));
+}
 
 /** As JSON, with patterns as text, and paths from the folder of the fixtures. */
 function plain(value: object): object {

@@ -1,6 +1,6 @@
 /**
  * Tests the lab on etcd: plants a defect between the lab and the target, which the lab must notice. The same
- * experiment runs first without a defect, because otherwise a lab that fails everything would score best.
+ * scenario runs first without a defect, because otherwise a lab that fails everything would score best.
  */
 import { failedIn, readDescription, targetOf } from 'aethel-chaos/plugin';
 import type { Adapter, Fault, FaultKind, Run, Target } from 'aethel-chaos/plugin';

@@ -189,7 +189,7 @@ it.concurrent('drafts, checks and runs a target with --json', async () => {
   await project.succeeds('aethel-chaos new');
   expect(await json('target check resilience/target.yml')).toMatchObject({
     exitCode: 0,
-    experiments: [expect.any(String)],
+    scenarios: [expect.any(String)],
   });
   project.write('kill.yml', 'name: kill\nhypothesis: It recovers.\nsteps: [{ kill: store, for: 1s }]\n');
   const result = await json('run kill.yml --target resilience/target.yml --seed 3');

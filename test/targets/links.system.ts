@@ -146,9 +146,7 @@ it('`target check` says which faults a service cannot take, and refuses a scenar
     'takes no clock: its image has no shell',
     'takes no cpu-hog: its image has no shell',
   ]);
-  const gate = [
-    { experiment: file('move.json', { name: 'move', steps: [{ 'restart-elsewhere': 'bare' }] }) },
-  ];
+  const gate = [{ scenario: file('move.json', { name: 'move', steps: [{ 'restart-elsewhere': 'bare' }] }) }];
   await expect(command(0, ['target', 'check', file('target.json', { ...target, gate })])).rejects.toThrow(
     'is fixed',
   );

@@ -86,7 +86,7 @@ function written(project: object, fields: object): string {
     services: { web: { ports: { tcp: 80 } } },
     clients: { port: 'tcp' },
     steady: { connect: true },
-    gate: [{ experiment: 'first.json' }],
+    gate: [{ scenario: 'first.json' }],
     ...fields,
   };
   const first = { name: 'first', steps: [{ kill: 'web', for: '1s' }] };

@@ -29,7 +29,7 @@ it.each([
 });
 
 it('exits with 1 if nobody restarts a service', async () => {
-  const said = await chaos(1, ['run', '--target', await drafted(QUEUE), experiment({ crash: 'queue' })]);
+  const said = await chaos(1, ['run', '--target', await drafted(QUEUE), writeScenario({ crash: 'queue' })]);
   expect(said).toMatch(/waiting for the recovery from fault 0/);
 });
 
@@ -41,7 +41,7 @@ it('exits with 3 if an adapter throws in a callback', async () => {
     clients: { port: 'http' },
     'adapter-module': path.resolve('test/targets/broken/careless-adapter.ts'),
   });
-  const said = await chaos(3, ['run', '--target', target, experiment({ kill: 'web', for: '1s' })]);
+  const said = await chaos(3, ['run', '--target', target, writeScenario({ kill: 'web', for: '1s' })]);
   expect(said).toMatch(/connection lost/);
   expect(said).not.toMatch(/left behind/);
 });
@@ -105,8 +105,8 @@ async function drafted(compose: string, env: NodeJS.ProcessEnv = {}): Promise<st
   return path.join(out, 'target.yml');
 }
 
-function experiment(step: object): string {
-  return written('experiment.yml', { name: 'one', hypothesis: 'It recovers.', steps: [step] });
+function writeScenario(step: object): string {
+  return written('scenario.yml', { name: 'one', hypothesis: 'It recovers.', steps: [step] });
 }
 
 function written(name: string, content: object): string {

@@ -51,7 +51,7 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
     // An alias without an anchor, or aliases that expand without end.
     refuse([[0, (error as Error).message]]);
   }
-  const parsed = schema.safeParse(value);
+  const parsed = schema.safeParse(value, { error: describeUnknownKeys });
   if (parsed.success) return parsed.data;
   return refuse(
     parsed.error.issues.map((issue) => {
@@ -61,6 +61,15 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
       return [locate(document, place).offset, `${name}${issue.message}`];
     }),
   );
+}
+
+/** Words the problem of an unknown key, so that it lists the valid keys. Other problems keep their message. */
+function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefined {
+  if (issue.code !== 'unrecognized_keys' || !(issue.inst instanceof z.ZodObject)) return undefined;
+
+  const unknownKeys = issue.keys.map((key) => JSON.stringify(key)).join(', ');
+  const validKeys = Object.keys(issue.inst.shape).join(', ');
+  return `Unrecognized ${issue.keys.length === 1 ? 'key' : 'keys'}: ${unknownKeys}. The valid keys are ${validKeys}`;
 }
 
 /** @param files later ones override earlier ones. @returns `FILE:LINE` of a setting, or of its nearest parent */
@@ -126,7 +135,7 @@ export const Duration = z
 /** The value of a claim with a time limit. `false` withdraws the claim. */
 export const Budget = z.union([z.literal(false), Duration]).optional();
 
-/** The name of a target, an experiment, a port or a variable. It is safe to use in file and image names. */
+/** The name of a target, a scenario, a port or a variable. It is safe to use in file and image names. */
 export const Name = z.string().regex(/^[a-z0-9][a-z0-9-]{0,39}$/, 'must be 1 to 40 of a-z, 0-9 and -');
 
 /** Returns the path from `directory` to `file` with slashes, so that a file written on Windows also works elsewhere. */

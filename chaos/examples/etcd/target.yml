@@ -45,14 +45,14 @@ claims:
   availability: 6s
   recovery: 20s
 gate:
-  - experiment: ../scenarios/kill.yml
-  - experiment: ../scenarios/freeze.yml
-  - experiment: ../scenarios/minority.yml
-  - experiment: ../scenarios/majority.yml
-  - experiment: ../scenarios/power-loss.yml
-  - { experiment: ../scenarios/minority.yml, name: five, nodes: 5 }
+  - scenario: ../scenarios/kill.yml
+  - scenario: ../scenarios/freeze.yml
+  - scenario: ../scenarios/minority.yml
+  - scenario: ../scenarios/majority.yml
+  - scenario: ../scenarios/power-loss.yml
+  - { scenario: ../scenarios/minority.yml, name: five, nodes: 5 }
   # A serializable read is answered by the member alone, also behind a cut.
-  - experiment: ../scenarios/minority.yml
+  - scenario: ../scenarios/minority.yml
     name: serializable
     variables: { serializable: true }
     breaks: [no-stale-reads, linearizable]

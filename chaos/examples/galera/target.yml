@@ -22,11 +22,11 @@ setup:
 adapter-module: adapter.ts
 claims: { no-lost-writes: true, convergence: true, recovery: 60s }
 gate:
-  - experiment: ../scenarios/minority.yml
-  - experiment: ../scenarios/power-loss.yml
+  - scenario: ../scenarios/minority.yml
+  - scenario: ../scenarios/power-loss.yml
   # The other nodes are no substitute for a flush when all fail together.
   - {
-      experiment: ../scenarios/power-loss.yml,
+      scenario: ../scenarios/power-loss.yml,
       name: no-flush,
       variables: { flush: 0 },
       breaks: [no-lost-writes],

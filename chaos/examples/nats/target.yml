@@ -33,9 +33,9 @@ adapter:
     ok: '"seq": ?[1-9]'
 claims: { no-lost-writes: true, convergence: true, recovery: 40s }
 gate:
-  - experiment: ../scenarios/kill.yml
-  - experiment: ../scenarios/freeze.yml
-  - experiment: ../scenarios/minority.yml
-  - experiment: ../scenarios/majority.yml
+  - scenario: ../scenarios/kill.yml
+  - scenario: ../scenarios/freeze.yml
+  - scenario: ../scenarios/minority.yml
+  - scenario: ../scenarios/majority.yml
   # By default, NATS flushes every two minutes.
-  - { experiment: ../scenarios/power-loss.yml, breaks: [no-lost-writes] }
+  - { scenario: ../scenarios/power-loss.yml, breaks: [no-lost-writes] }

@@ -22,7 +22,7 @@ setup:
 adapter-module: ../postgres/adapter.ts
 claims: { no-lost-writes: true, convergence: true, recovery: 60s }
 gate:
-  - { experiment: ../scenarios/minority.yml, name: synchronous, variables: { synchronous: true } }
-  - { experiment: ../scenarios/power-loss.yml, variables: { synchronous: true } }
+  - { scenario: ../scenarios/minority.yml, name: synchronous, variables: { synchronous: true } }
+  - { scenario: ../scenarios/power-loss.yml, variables: { synchronous: true } }
   # The primary acknowledges writes behind the cut until it steps down. pg_rewind drops them when it returns.
-  - { experiment: ../scenarios/minority.yml, name: asynchronous, breaks: [no-lost-writes] }
+  - { scenario: ../scenarios/minority.yml, name: asynchronous, breaks: [no-lost-writes] }

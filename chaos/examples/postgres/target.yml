@@ -24,17 +24,17 @@ setup:
 adapter-module: adapter.ts
 claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, conservation: true, recovery: 40s }
 gate:
-  - experiment: ../scenarios/kill.yml
-  - experiment: ../scenarios/freeze.yml
-  - experiment: ../scenarios/minority.yml
-  - experiment: ../scenarios/majority.yml
-  - experiment: ../scenarios/power-loss.yml
+  - scenario: ../scenarios/kill.yml
+  - scenario: ../scenarios/freeze.yml
+  - scenario: ../scenarios/minority.yml
+  - scenario: ../scenarios/majority.yml
+  - scenario: ../scenarios/power-loss.yml
   # The other standby confirms the commits, and this one goes on answering reads.
-  - experiment: ../scenarios/follower.yml
+  - scenario: ../scenarios/follower.yml
     claims: { no-stale-reads: true, availability: 2s }
     breaks: [no-stale-reads]
   # Without its standbys, the primary commits the first half of a transfer and never answers.
-  - experiment: ../scenarios/minority.yml
+  - scenario: ../scenarios/minority.yml
     name: no-transactions
     variables: { transactions: false }
     breaks: [conservation]

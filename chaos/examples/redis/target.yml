@@ -42,10 +42,10 @@ adapter:
     value: '\n([a-z][\w-]*)\r\n\$\d+\r\n(-?\d+)'
 claims: { no-lost-writes: true, convergence: true, conservation: true, recovery: 40s }
 gate:
-  - experiment: ../scenarios/kill.yml
+  - scenario: ../scenarios/kill.yml
     except: &timing { no-lost-writes: whether the last writes reach a replica depends on timing }
-  - { experiment: ../scenarios/freeze.yml, except: *timing }
+  - { scenario: ../scenarios/freeze.yml, except: *timing }
   # The old master goes on acknowledging writes behind the cut. It drops them when it becomes a replica.
-  - experiment: ../scenarios/minority.yml
+  - scenario: ../scenarios/minority.yml
     claims: { no-stale-reads: true, linearizable: true, linearizable-bank: true }
     breaks: [no-lost-writes, no-stale-reads, linearizable, linearizable-bank]

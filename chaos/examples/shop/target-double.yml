@@ -12,4 +12,4 @@ clients: { port: http }
 module: workload.js
 claims: { recovery: 20s, all-processed: 6s }
 gate:
-  - experiment: dependencies.yml
+  - scenario: dependencies.yml

@@ -10,4 +10,4 @@ clients: { port: http }
 module: workload.js
 claims: { recovery: 20s, all-processed: 6s }
 gate:
-  - experiment: dependencies.yml
+  - scenario: dependencies.yml

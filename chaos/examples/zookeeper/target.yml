@@ -12,8 +12,8 @@ leader: { tcp: srvr, ok: 'Mode: leader' }
 adapter-module: adapter.ts
 claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, recovery: 40s }
 gate:
-  - experiment: ../scenarios/kill.yml
-  - experiment: ../scenarios/freeze.yml
-  - experiment: ../scenarios/minority.yml
-  - experiment: ../scenarios/majority.yml
-  - experiment: ../scenarios/power-loss.yml
+  - scenario: ../scenarios/kill.yml
+  - scenario: ../scenarios/freeze.yml
+  - scenario: ../scenarios/minority.yml
+  - scenario: ../scenarios/majority.yml
+  - scenario: ../scenarios/power-loss.yml

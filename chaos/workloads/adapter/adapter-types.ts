@@ -4,7 +4,7 @@
 export interface Call {
   readonly node: Asked;
   readonly key: string;
-  /** the variables of the target and the experiment */
+  /** the variables of the target and the scenario */
   readonly variables: Readonly<Record<string, string>>;
   /** aborted when the lab no longer waits */
   readonly signal: AbortSignal;

@@ -21,11 +21,11 @@ adapter:
     refused: '^4'
 claims: { no-lost-writes: true, convergence: true, availability: 1500ms, recovery: 20s }
 gate:
-  - experiment: ../../../chaos/examples/scenarios/kill.yml
-  - experiment: ../../../chaos/examples/scenarios/freeze.yml
+  - scenario: ../../../chaos/examples/scenarios/kill.yml
+  - scenario: ../../../chaos/examples/scenarios/freeze.yml
   # There is no consensus: both sides of a cut take writes, and neither sees those of the other.
-  - experiment: ../../../chaos/examples/scenarios/minority.yml
+  - scenario: ../../../chaos/examples/scenarios/minority.yml
     claims: { no-stale-reads: true, linearizable: true }
     breaks: [no-stale-reads, linearizable]
-  - { experiment: ../../../chaos/examples/scenarios/majority.yml, claims: { availability: 1500ms } }
-  - experiment: ../../../chaos/examples/scenarios/power-loss.yml
+  - { scenario: ../../../chaos/examples/scenarios/majority.yml, claims: { availability: 1500ms } }
+  - scenario: ../../../chaos/examples/scenarios/power-loss.yml

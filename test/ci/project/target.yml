@@ -8,4 +8,4 @@ clients: { port: http }
 steady: { http: GET / }
 claims: { recovery: 60s }
 gate:
-  - experiment: one.yml
+  - scenario: one.yml
