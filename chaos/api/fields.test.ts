@@ -20,11 +20,8 @@ it('keeps what a second use does not name', () => {
 });
 
 it('lets an adapter replace the steady probe', () => {
-  expect(merged(FIRST, { 'adapter-module': 'a.ts' })).toEqual({
-    ...FIRST,
-    steady: undefined,
-    'adapter-module': 'a.ts',
-  });
+  const adapter = { read: { http: 'GET /', value: '(.+)', missing: '^404' }, write: { http: 'PUT /' } };
+  expect(merged(FIRST, { adapter })).toEqual({ ...FIRST, steady: undefined, adapter });
 });
 
 it('refuses fields together with a plug-in', () => {

@@ -9,8 +9,8 @@ export function merged(before: TargetFields, added: TargetFields): TargetFields 
   const services = Object.entries(all.services ?? {}).map(
     ([name, one]) => [name, { ...before.services?.[name], ...one }] as const,
   );
-  // These are three ways to say what the lab's clients do.
-  const ways = ['steady', 'adapter', 'adapter-module'] as const;
+  // These are two ways to say what the lab's clients do.
+  const ways = ['steady', 'adapter'] as const;
   const way = ways.some((one) => one in added) && Object.fromEntries(ways.map((one) => [one, added[one]]));
   return { ...all, ...way, ...(all.services && { services: Object.fromEntries(services) }) };
 }

@@ -86,8 +86,7 @@ export interface TargetFields {
     readonly transfer?: Change;
     readonly balances?: Probe & { readonly value: string };
   };
-  readonly 'adapter-module'?: string;
-  /** exports `workloads`, `checks` and `faults`, which run in the lab's process */
+  /** exports `workloads`, `checks`, `faults` or an `adapter`, which run in the lab's process */
   readonly module?: string;
   /** a workload: one client runs this line of the shell again and again, beside the first compose file */
   readonly command?: string;

@@ -174,7 +174,7 @@ describe('npm run chaos', () => {
       const targetOf = (name: string): string => {
         writeFileSync(path.join(run, `${name}.mjs`), `console.log('${name} ran'); process.exit(0);`);
         const project = { compose: ['c.yml'], services: { s: { ports: { p: 1 } } }, clients: { port: 'p' } };
-        return write(`${name}.yml`, { name: 'db', ...project, 'adapter-module': `${name}.mjs` });
+        return write(`${name}.yml`, { name: 'db', ...project, module: `${name}.mjs` });
       };
       const scenario = { name: 'e', hypothesis: 'h', steps: [{ kill: 's' }] };
       write('schedule.json', { version: 1, target: targetOf('theirs'), nodes: null, seed: 1, scenario });

@@ -4,7 +4,6 @@
  */
 import { z } from 'zod';
 import type { Adapter, Call } from '../workloads/adapter/adapter-types.ts';
-import { BadFileError, importModule } from '../core/util/files.ts';
 import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.ts';
 import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';
@@ -66,14 +65,6 @@ export function adapterOf({ read, write, cas, list, transfer, balances }: Operat
       },
     }),
   };
-}
-
-/** @throws BadFileError */
-export async function importAdapter(file: string): Promise<Adapter> {
-  const module = (await importModule(file)) as { readonly default?: Partial<Adapter> };
-  if (typeof module.default?.read !== 'function' || typeof module.default.write !== 'function')
-    throw new BadFileError(`${file}: its default export needs the functions read and write`);
-  return module.default as Adapter;
 }
 
 async function change(

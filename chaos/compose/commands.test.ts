@@ -29,7 +29,7 @@ it.each(['throw new Error("reset")', 'Promise.reject(new Error("reset"))'])(
   'exits with 3 if a callback of the adapter runs %s',
   (code) => {
     const files = { 'a.mjs': `await new Promise(() => setImmediate(() => { ${code}; }));` };
-    expect(checked({ 'adapter-module': 'a.mjs' }, files)).toMatchObject({
+    expect(checked({ module: 'a.mjs' }, files)).toMatchObject({
       status: 3,
       stderr: expect.stringContaining('Error: reset'),
     });

@@ -182,6 +182,37 @@ describe('a scenario of a target', () => {
 
 it('refuses a target that has no clients', async () => {
   await expect(readDescription('t.yml', SHOP.replace('steady: { http: GET / }', ''))).rejects.toThrow(
-    't.yml:1: needs one of adapter, adapter-module and steady, or a workload',
+    't.yml:1: needs an adapter, a steady probe or a workload',
   );
+});
+
+describe('the module of a target', () => {
+  const ADAPTER = 'export const adapter = { read: async () => "found", write: async () => true };';
+  const CHECKS = 'export const checks = { sound: () => true };';
+  const PROBES = 'adapter: { read: { http: GET /, value: (.+), missing: "404" }, write: { http: PUT / } }';
+
+  function readWithModule(code: string, ...lines: readonly string[]) {
+    const directory = newDirectory();
+    writeFileSync(path.join(directory, 'module.mjs'), code);
+    const project = ['name: db', 'compose: [c.yml]', 'services: { db: { ports: { api: 1 } } }'];
+    const source = [...project, 'clients: { port: api }', 'module: module.mjs', ...lines].join('\n');
+    return readDescription(path.join(directory, 't.yml'), source);
+  }
+
+  it('may export an adapter beside its checks', async () => {
+    const { adapter, extensions } = await readWithModule(ADAPTER + CHECKS, 'claims: { convergence: true }');
+
+    expect(await adapter?.read({} as never)).toBe('found');
+    expect(extensions.flatMap(({ outline }) => Object.keys(outline.checks))).toEqual(['sound']);
+  });
+
+  it.each([
+    [ADAPTER, 'steady: { http: GET / }', 't.yml:6: steady: remove this'],
+    [ADAPTER, PROBES, 't.yml:6: adapter: remove this'],
+    [CHECKS, 'claims: { convergence: true }', 't.yml:6: claims.convergence: needs an adapter'],
+    ['export const adapter = { read() {} };', '', 'its adapter needs the functions read and write'],
+    ['export default { read() {}, write() {} };', '', 'adapter, not read, write'],
+  ])('is refused if it is %j beside %j', async (code, line, problem) => {
+    await expect(readWithModule(code, line)).rejects.toThrow(problem);
+  });
 });

@@ -8,12 +8,12 @@ import path from 'node:path';
 import { z } from 'zod';
 import { NODES_MAX } from '../core/fault-spec.ts';
 import { isTcp, numberOf } from '../core/util/port.ts';
-import { adapterOf, importAdapter, Operations } from './adapter.ts';
+import { adapterOf, Operations } from './adapter.ts';
 import type { Adapter } from '../workloads/adapter/adapter-types.ts';
 import { OF_DATA } from '../workloads/adapter/index.ts';
 import { CLAIMS, Claims, Except, VariableValues } from './claims.ts';
 import { BadFileError, Duration, Name, parseText, readText } from '../core/util/files.ts';
-import { importExtensions } from '../workloads/custom/module.ts';
+import { importUserModule } from '../workloads/custom/module.ts';
 import type { Hosted } from '../workloads/custom/module.ts';
 import type { Lacks } from './abilities.ts';
 import { commandWorkload } from './command-workload.ts';
@@ -79,24 +79,29 @@ const Fields = z.strictObject({
   setup: z.array(Probe).max(20).default([]).describe('each is repeated until it is ok on one node'),
   steady: Probe.optional().describe('what clients ask of a target without an adapter'),
   adapter: Operations.optional(),
-  'adapter-module': File.optional(),
-  module: File.optional().describe('exports your own workloads, checks and faults'),
+  module: File.optional().describe('exports your own workloads, checks, faults or adapter'),
   command: z.string().min(1).max(2_000).optional().describe('a workload: one client runs it again and again'),
   claims: Claims,
   gate: z.array(Entry).max(100).default([]),
 });
 type Fields = z.infer<typeof Fields>;
 
-export const TargetFile = Fields.superRefine(
-  (target, context) => {
-    for (const [place, message] of contradictionsOf(target))
-      context.addIssue({ code: 'custom', path: [...place], message });
-  },
-  { when: ({ issues }) => issues.length === 0 },
-);
+/** Whether a `module` exports an adapter is not known here. `readDescription` checks that once it has loaded it. */
+export const TargetFile = createTargetSchema(null);
+
+/** @param hasModuleAdapter null: the module has not been loaded */
+function createTargetSchema(hasModuleAdapter: boolean | null) {
+  return Fields.superRefine(
+    (target, context) => {
+      for (const [place, message] of contradictionsOf(target, hasModuleAdapter))
+        context.addIssue({ code: 'custom', path: [...place], message });
+    },
+    { when: ({ issues }) => issues.length === 0 },
+  );
+}
 
 /** A target file as it was read. */
-export interface Description extends Omit<Fields, 'adapter' | 'adapter-module' | 'module'> {
+export interface Description extends Omit<Fields, 'adapter' | 'module'> {
   /** the user's own functions: those of `module`, and those of a test */
   readonly extensions: readonly Hosted[];
   /** the probes that `adapter` is made of, unless it is a module */
@@ -120,33 +125,31 @@ export async function readDescription(
   source = readText(given),
   own: readonly Hosted[] = [],
 ): Promise<Description> {
-  const {
-    adapter,
-    'adapter-module': module,
-    module: extending,
-    gate,
-    ...fields
-  } = parseText(source, TargetFile, given);
+  const { adapter: operations, module, gate, ...fields } = parseText(source, TargetFile, given);
   const beside = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(given), name);
-  const probed = adapter === undefined ? null : adapterOf(adapter);
+
+  const exported = module === undefined ? null : await importUserModule(path.resolve(beside(module)));
+  if (exported !== null) parseText(source, createTargetSchema(exported.adapter !== null), given);
+
+  const adapter = operations === undefined ? (exported?.adapter ?? null) : adapterOf(operations);
   const extensions = [
-    ...(extending === undefined ? [] : [await importExtensions(path.resolve(beside(extending)))]),
+    ...(exported?.extensions ? [exported.extensions] : []),
     ...(fields.command === undefined
       ? []
       : [commandWorkload(fields.command, path.dirname(beside(fields.compose[0] ?? '')))]),
     ...own,
   ];
   const hasWorkload = extensions.some(({ outline }) => Object.keys(outline.workloads).length > 0);
-  if (!hasWorkload && [adapter, module, fields.steady].every((way) => way === undefined))
-    throw new BadFileError(`${given}:1: needs one of adapter, adapter-module and steady, or a workload`);
+  if (!hasWorkload && adapter === null && fields.steady === undefined)
+    throw new BadFileError(`${given}:1: needs an adapter, a steady probe or a workload`);
   return {
     ...fields,
     extensions,
     file: path.resolve(given),
     compose: fields.compose.map((name) => path.resolve(beside(name))),
     'env-files': fields['env-files'].map((name) => path.resolve(beside(name))),
-    adapter: module === undefined ? probed : await importAdapter(path.resolve(beside(module))),
-    operations: adapter,
+    adapter,
+    operations,
     gate: gate.map((entry) => ({ ...entry, scenario: beside(entry.scenario) })),
   };
 }
@@ -202,7 +205,7 @@ export function nodeNameOf(name: string, { replicas }: Service, number: number):
 
 type Problem = readonly [place: readonly (string | number)[], message: string];
 
-function* contradictionsOf(target: Fields): Generator<Problem> {
+function* contradictionsOf(target: Fields, hasModuleAdapter: boolean | null): Generator<Problem> {
   const { services, clients, adapter, leader, steady, setup, claims, gate } = target;
   const serving = Object.values(services).filter((service) => servesClients(service, target));
   if (serving.length === 0) yield [['clients', 'port'], `no service has a port ${clients.port}`];
@@ -212,11 +215,12 @@ function* contradictionsOf(target: Fields): Generator<Problem> {
     for (const other of service['depends-on'] ?? [])
       if (!Object.hasOwn(services, other))
         yield [['services', name, 'depends-on'], `there is no service ${other}`];
-  const ways = [adapter, target['adapter-module'], steady].filter((way) => way !== undefined);
-  if (ways.length > 1 && steady === undefined) yield [[], 'needs only one of adapter and adapter-module'];
-  if (steady !== undefined && ways.length > 1)
-    yield [['steady'], 'remove this: the adapter says what clients do'];
-  else if (adapter === undefined && target['adapter-module'] === undefined) {
+  const hasAdapter = adapter !== undefined || hasModuleAdapter === true;
+  const mayGetAdapter = target.module !== undefined && hasModuleAdapter === null;
+  if (adapter !== undefined && hasModuleAdapter === true)
+    yield [['adapter'], 'remove this: the module exports an adapter'];
+  if (steady !== undefined && hasAdapter) yield [['steady'], 'remove this: the adapter says what clients do'];
+  if (!hasAdapter && !mayGetAdapter) {
     yield* dataClaimsOf(claims, ['claims']);
     for (const [i, entry] of gate.entries()) yield* dataClaimsOf(entry.claims, ['gate', i, 'claims']);
   }

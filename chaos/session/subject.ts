@@ -6,6 +6,7 @@ import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import type { Target } from '../core/target.ts';
 import { extend } from '../workloads/custom/index.ts';
+import { importUserModule } from '../workloads/custom/module.ts';
 import type { Hosted } from '../workloads/custom/module.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
@@ -95,7 +96,8 @@ async function describe(
   functions: Hosted,
   options: Options,
 ): Promise<Description> {
-  const hasAdapter = given.adapter !== undefined || given['adapter-module'] !== undefined;
+  const exported = given.module === undefined ? null : await importUserModule(path.resolve(given.module));
+  const hasAdapter = (given.adapter ?? exported?.adapter ?? null) !== null;
   const hasClients =
     hasAdapter ||
     (given.module ?? given.command) !== undefined ||

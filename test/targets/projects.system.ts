@@ -39,7 +39,7 @@ it('exits with 3 if an adapter throws in a callback', async () => {
     compose: [path.resolve('test/targets/broken/compose.yml')],
     services: { web: { ports: { http: 8080 } } },
     clients: { port: 'http' },
-    'adapter-module': path.resolve('test/targets/broken/careless-adapter.ts'),
+    module: path.resolve('test/targets/broken/careless-adapter.ts'),
   });
   const said = await chaos(3, ['run', '--target', target, writeScenario({ kill: 'web', for: '1s' })]);
   expect(said).toMatch(/connection lost/);

@@ -114,7 +114,7 @@ const PROJECTS: Readonly<Record<string, Project>> = {
     verdicts: { 'exits-without-store': ['pass'] },
   },
   'an adapter that throws in a callback': {
-    target: { 'adapter-module': broken('careless-adapter.ts') },
+    target: { module: broken('careless-adapter.ts') },
     steps: [{ kill: 'web', for: '1s' }],
     verdicts: { none: ['error'] },
   },

@@ -6,7 +6,7 @@ import type { Pool, RowDataPacket } from 'mysql2/promise';
 /** By address and port. */
 const pools = new Map<string, Pool>();
 
-export default {
+export const adapter = {
   read: async (call) => (await query(call, 'SELECT v FROM lab WHERE k = ?', [call.key]))[0]?.['v'] ?? null,
   // No error counts as a refusal: a node that loses its majority also fails writes that the others commit.
   write: async (call, value) => {

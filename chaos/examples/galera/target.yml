@@ -19,7 +19,7 @@ setup:
       - mariadb
       - --socket=/tmp/mysql.sock
       - --execute=CREATE DATABASE IF NOT EXISTS lab; CREATE TABLE IF NOT EXISTS lab.lab (k char(40) PRIMARY KEY, v text)
-adapter-module: adapter.ts
+module: adapter.ts
 claims: { no-lost-writes: true, convergence: true, recovery: 60s }
 gate:
   - scenario: ../scenarios/minority.yml

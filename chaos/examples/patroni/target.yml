@@ -19,7 +19,7 @@ setup:
       - --command=CREATE TABLE IF NOT EXISTS lab (key text PRIMARY KEY, value text)
   # Both standbys follow the primary.
   - { port: api, http: GET /primary, ok: '^200 (.*"state": "streaming"){2}' }
-adapter-module: ../postgres/adapter.ts
+module: ../postgres/adapter.ts
 claims: { no-lost-writes: true, convergence: true, recovery: 60s }
 gate:
   - { scenario: ../scenarios/minority.yml, name: synchronous, variables: { synchronous: true } }

@@ -10,7 +10,7 @@ const ADDED = 'ON CONFLICT (key) DO UPDATE SET balance = accounts.balance + excl
 /** By address and port. Idle connections close by themselves. */
 const pools = new Map<string, Pool>();
 
-export default {
+export const adapter = {
   read: async (call) => {
     const { rows } = await query(call, 'SELECT value FROM lab WHERE key = $1', [call.key]);
     return rows[0]?.value ?? null;

@@ -21,7 +21,7 @@ setup:
         -c,
         'CREATE TABLE IF NOT EXISTS accounts (key text PRIMARY KEY, balance integer)',
       ]
-adapter-module: adapter.ts
+module: adapter.ts
 claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, conservation: true, recovery: 40s }
 gate:
   - scenario: ../scenarios/kill.yml

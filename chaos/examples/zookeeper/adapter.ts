@@ -16,7 +16,7 @@ const ALL_RIGHTS = 31;
 /** xid, zxid and the error code */
 const HEADER_BYTES = 16;
 
-export default {
+export const adapter = {
   read: async (call) => {
     const path = text(`/${call.key}`);
     const { code, body } = await request(call, GET_DATA, [path, Buffer.of(0)], [NO_NODE]);

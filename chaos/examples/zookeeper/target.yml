@@ -9,7 +9,7 @@ services:
     ready: { tcp: srvr, ok: 'Mode: (leader|follower)' }
 clients: { port: client }
 leader: { tcp: srvr, ok: 'Mode: leader' }
-adapter-module: adapter.ts
+module: adapter.ts
 claims: { no-lost-writes: true, monotonic-reads: true, convergence: true, recovery: 40s }
 gate:
   - scenario: ../scenarios/kill.yml

@@ -31,7 +31,7 @@ export function fakeTarget(beforeRead: () => void, fields: object = {}): Descrip
     compose: ['compose.yml'],
     services: { db: { ports: { http: 80 } } },
     clients: { port: 'http', every: '10ms' },
-    'adapter-module': 'adapter.ts',
+    module: 'adapter.ts',
     ...fields,
   });
   return { ...parsed, file: 'target.yml', adapter, gate: [], extensions: [] };

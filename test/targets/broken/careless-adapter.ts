@@ -5,7 +5,7 @@ import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts'
 
 let idle: Socket | undefined;
 
-export default {
+export const adapter = {
   read: async () => null,
   write: async ({ node }) => {
     idle ??= connect(node.endpoint())
