@@ -8,7 +8,6 @@ import { fileURLToPath } from 'node:url';
 import type { Page } from 'playwright-core';
 import { launchChromium, NO_CHROMIUM } from './chromium.ts';
 import { startDemo } from './demo-process.ts';
-import { withPalette } from './png.ts';
 
 const IMAGES = fileURLToPath(new URL('../../docs/img/', import.meta.url));
 const BUDGET = { timeout: 180_000 };
@@ -59,7 +58,7 @@ async function takePictures(en: Page, pt: Page): Promise<void> {
 }
 
 async function picture(page: Page, name: string): Promise<void> {
-  const png = withPalette(await page.screenshot());
+  const png = await page.screenshot();
   writeFileSync(path.join(IMAGES, `${name}.png`), png);
   console.log(`docs/img/${name}.png: ${Math.round(png.length / 1024)} KiB`);
 }
