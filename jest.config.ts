@@ -1,30 +1,23 @@
-import { existsSync } from 'node:fs';
+/**
+ * All jest tests, as three projects. The npm scripts select one, and give it its time limit.
+ *
+ *   quick    `npm test`: `*.test.ts`, without `*.slow.test.ts` unless a pattern names them
+ *   full     `npm run test:full`: the slow tests, and those that can try more (test/support/volume.ts), in full
+ *   system   `npm run test:system -- FOLDER[/FILE]`: `*.system.ts`, which need Docker or other programs
+ */
+import { existsSync, globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Config } from 'jest';
-import { PATIENT } from './test/patient.ts';
 
-/** Whoever names tests gets them: the patient ones too, and those that `chaos explore` has written. */
-const isPatternGiven = process.argv.slice(2).some((arg) => !arg.startsWith('-'));
+const ROOT = import.meta.dirname;
+const FOLDERS = ['node', 'client', 'ledger', 'sim', 'chaos', 'gate', 'demo', 'bench', 'scripts', 'test'];
+/** `chaos explore` writes its tests here. They start containers, so they run only if a pattern names them. */
+const WRITTEN_TESTS = 'resilience';
 
-const FOLDERS = [
-  'node',
-  'client',
-  'ledger',
-  'sim',
-  'chaos',
-  'gate',
-  'demo',
-  'bench',
-  'scripts',
-  'test',
-  'resilience',
-];
+const args = process.argv.slice(2);
 
-/**
- * ESM TypeScript through swc; the pinned Node reads this file without a loader.
- * Container scenarios are not unit tests: they run by `npm run chaos`.
- */
-const config: Config = {
+/** ESM TypeScript through swc; the pinned Node reads this file without a loader. */
+const shared = {
   testEnvironment: '<rootDir>/test/support/environment.ts',
   globalSetup: '<rootDir>/test/support/build-node.ts',
   extensionsToTreatAsEsm: ['.ts'],
@@ -41,18 +34,61 @@ const config: Config = {
       },
     ],
   },
-  // The pattern has no <rootDir>. On Windows, a backslash in that path would escape a following brace or dot.
-  roots: FOLDERS.map((folder) => path.join(import.meta.dirname, folder)).filter(existsSync),
-  testMatch: ['**/*.test.ts'],
+  // Patterns have no <rootDir>. On Windows, a backslash in that path would escape a following brace or dot.
+  roots: [...FOLDERS, WRITTEN_TESTS].map((folder) => path.join(ROOT, folder)).filter(existsSync),
+} satisfies Config;
+
+export default {
+  projects: [createQuickProject(), createFullProject(), createSystemProject()],
   reporters: ['default', '<rootDir>/test/support/skip-reporter.ts'],
-  testPathIgnorePatterns: [
-    '/node_modules/',
-    ...(isPatternGiven ? [] : [...PATIENT, '<rootDir>/resilience/']),
-  ],
   maxWorkers: 2,
   // A worker keeps the modules of every file that it ran. Its heap grows to 1 GB, and collections then stall tests.
   workerIdleMemoryLimit: '400MB',
-  testTimeout: 30_000,
-};
+} satisfies Config;
 
-export default config;
+function createQuickProject() {
+  const isPatternGiven = args.some((arg) => !arg.startsWith('-'));
+  const onlyByPattern = ['\\.slow\\.test\\.ts$', `<rootDir>/${WRITTEN_TESTS}/`];
+  return {
+    ...shared,
+    displayName: 'quick',
+    testMatch: ['**/*.test.ts'],
+    testPathIgnorePatterns: ['/node_modules/', ...(isPatternGiven ? [] : onlyByPattern)],
+  };
+}
+
+function createFullProject() {
+  const tests = globSync(`{${FOLDERS.join()}}/**/*.test.ts`, { cwd: ROOT });
+  const withVolume = tests.filter((file) =>
+    readFileSync(path.join(ROOT, file), 'utf8').includes("support/volume.ts'"),
+  );
+  return {
+    ...shared,
+    displayName: 'full',
+    testMatch: ['**/*.slow.test.ts', ...withVolume.map((file) => `**/${file.replaceAll('\\', '/')}`)],
+    globals: { isFullVolume: true },
+  };
+}
+
+function createSystemProject() {
+  const tests = globSync('*/*.system.ts', { cwd: path.join(ROOT, 'test') });
+  const folders = new Set(tests.map((file) => path.dirname(file)));
+
+  // Jest finds a pattern anywhere in a path, so by itself `ci` would also select a file named `capacity`.
+  const namedFolders = args
+    .filter((_, i) => !['-t', '--testNamePattern'].includes(args[i - 1] ?? ''))
+    .map((arg) => arg.replace(/^test\//, '').replace(/\/.*/, ''))
+    .filter((name) => folders.has(name));
+  const patternsWithoutDocker = args.filter((arg) => /platforms\/(node-versions|powershell|wine)/.test(arg));
+  const needsDocker = namedFolders.length === 0 || namedFolders.length > patternsWithoutDocker.length;
+
+  return {
+    ...shared,
+    displayName: 'system',
+    roots: [...(namedFolders.length > 0 ? namedFolders : folders)].map(
+      (folder) => `<rootDir>/test/${folder}`,
+    ),
+    globalSetup: `<rootDir>/test/${needsDocker ? 'support/set-up-docker' : 'platforms/set-up'}.ts`,
+    testMatch: ['**/*.system.ts'],
+  };
+}

@@ -1,4 +1,4 @@
-/** Probes over TLS. ../workloads/adapter/clients.test.ts has the plain ones. */
+/** Probes over TLS. ../workloads/adapter/clients.slow.test.ts has the plain ones. */
 import { once } from 'node:events';
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';

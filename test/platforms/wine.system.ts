@@ -1,7 +1,6 @@
 /** The commands on Windows, as far as Wine can show them. The machine has Node 20 and npm 10. */
 import { globSync } from 'node:fs';
 import { ROOT } from '../support/new-machine.ts';
-import { PATIENT } from '../patient.ts';
 import { checkProgram, LINUX, needs, ROOT_USER } from '../support/requirements.ts';
 import { WindowsMachine } from './windows-machine.ts';
 
@@ -33,11 +32,10 @@ needs(LINUX, X64, ROOT_USER, checkProgram('debootstrap')).describe('on Windows',
     const { output } = await windows.run('npm test "--" --listTests');
     const found = output.replaceAll('\\', '/').match(/(?<=aethel lattice\/).*\.test\.ts/g) ?? [];
 
-    const slowTests: readonly string[] = PATIENT;
     const allTests = globSync('{node,client,ledger,sim,chaos,gate,demo,bench,scripts,test}/**/*.test.ts', {
       cwd: ROOT,
     });
-    expect(found.toSorted()).toEqual(allTests.filter((file) => !slowTests.includes(file)).toSorted());
+    expect(found.toSorted()).toEqual(allTests.filter((file) => !file.endsWith('.slow.test.ts')).toSorted());
   });
 
   it('the lab lists its scenarios', async () => {

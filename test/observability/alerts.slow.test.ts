@@ -20,7 +20,7 @@ import { checkProgram, needs } from '../support/requirements.ts';
 
 const FILES = fileURLToPath(new URL('../../compose/observability/', import.meta.url));
 const BUDGET = { everyMs: 250, budgetMs: 60_000 };
-/** These nodes are healthy and have no TLS. test/node/degraded.test.ts reads the metrics of the last two. */
+/** These nodes are healthy and have no TLS. test/node/degraded.slow.test.ts reads the metrics of the last two. */
 const EMPTY_HERE = ['Nodes that are not ready', 'Degraded', 'Time until a TLS certificate expires'];
 
 needs(checkProgram('prometheus'), checkProgram('prometheus-alertmanager')).describe(
