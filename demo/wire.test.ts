@@ -41,7 +41,7 @@ describe('a stream of server-sent events', () => {
   });
 
   it('is broken off when a message does not end', async () => {
-    const line = new TextEncoder().encode('x'.repeat(SSE_CHARACTERS_MAX + 1));
+    const line = new TextEncoder().encode(`data: ${'x'.repeat(SSE_CHARACTERS_MAX + 1)}`);
     await expect(collect(chunksOf(line, line.length))).rejects.toThrow(RangeError);
   });
 });

@@ -14,7 +14,7 @@ import { runAndReport } from '../../report/write.ts';
 import { recoveryWorkload } from '../../compose/recovery.ts';
 import { hostOf, outlineOf } from './host.ts';
 import { extend } from './index.ts';
-import { handleOf, importExtensions } from './module.ts';
+import { handleOf, importUserModule } from './module.ts';
 import type { Hosted } from './module.ts';
 import type { CallContext, Extensions, Item, Workload } from './types.ts';
 
@@ -191,9 +191,11 @@ describe('a workload', () => {
   it('may stand in a module', async () => {
     const file = path.join(newDirectory(), 'lab.cjs');
     writeFileSync(file, 'module.exports = { workloads: { w: { calls: { a() {} } } } };');
-    expect((await importExtensions(file)).outline.workloads).toEqual({ w: { calls: { a: 'function' } } });
+    expect((await importUserModule(file)).extensions?.outline.workloads).toEqual({
+      w: { calls: { a: 'function' } },
+    });
     writeFileSync(`${file}.cjs`, 'module.exports = { workloads: { w: {} }, check: { a() {} } };');
-    await expect(importExtensions(`${file}.cjs`)).rejects.toThrow('not check');
+    await expect(importUserModule(`${file}.cjs`)).rejects.toThrow('not check');
   });
 
   it.each([
