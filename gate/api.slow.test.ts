@@ -19,8 +19,10 @@ describe('one lab, step by step', () => {
   beforeAll(async () => void (lab = await processes.start()));
 
   it('refuses a bad step or an unsupported one, and goes on', async () => {
+    // @ts-expect-error A test in JavaScript can still try this step.
     await expect(lab.inject({ explode: 'node1' })).rejects.toThrow(/needs exactly one of .*kill/);
     await expect(lab.kill('node9')).rejects.toThrow(/node9/);
+    // @ts-expect-error
     await expect(lab.inject({ kill: 'node1', for: '1s' })).rejects.toThrow(/without times/);
     await expect(lab.inject({ crash: 'node1' })).rejects.toThrow(/capability crash/);
     await expect(lab.node('node1')).toReachStatus({ sync_mode: 'P2P' });

@@ -9,15 +9,15 @@ export {
 export { Lab } from './lab.ts';
 export type { Fault, LabBuilder, LabNode, Who } from './lab.ts';
 export type { Aim, Link, Moment, Way } from './link.ts';
+export type { Duration, NodeSelector } from './step-values.ts';
+export type { FaultStep, Step } from './steps.ts';
 export type {
   CheckResult,
   Claims,
-  Duration,
   Outcome,
   Plugin,
   Probe,
   Service,
-  Step,
   SweepChoices,
   Swept,
   TargetFields,

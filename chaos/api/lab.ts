@@ -12,18 +12,10 @@ import { merged } from './fields.ts';
 import { InconclusiveError } from './inconclusive.ts';
 import { LabProcess, LabRun } from './lab-process.ts';
 import { Link } from './link.ts';
-import type { Request } from './protocol.ts';
-import type {
-  Claims,
-  Duration,
-  Fields,
-  Outcome,
-  Plugin,
-  Step,
-  SweepChoices,
-  Swept,
-  TargetFields,
-} from './types.ts';
+import type { Request, UncheckedStep } from './protocol.ts';
+import type { Duration, NodeSelector } from './step-values.ts';
+import type { FaultStep, Step } from './steps.ts';
+import type { Claims, Fields, Outcome, Plugin, SweepChoices, Swept, TargetFields } from './types.ts';
 import { outlineOf } from '../workloads/custom/host.ts';
 import type { Check, CustomFault, Extensions, NodeHandle, Workload } from '../workloads/custom/types.ts';
 
@@ -59,8 +51,11 @@ type Starting = { readonly signal?: AbortSignal; readonly progress?: (line: stri
 /** A started container of testcontainers, or the id of any container that runs. */
 type Container = { getId(): string } | string;
 
-/** A running system with its clients. The static methods return a builder, whose `start` returns the lab. */
-export class Lab implements AsyncDisposable {
+/**
+ * A running system with its clients. The static methods return a builder, whose `start` returns the lab. The type `Own`
+ * has the steps that the lab knows besides the built-in ones.
+ */
+export class Lab<Own = never> implements AsyncDisposable {
   /**
    * A copy of this compose project. Unless `use` names its services, the lab starts it once to observe it.
    * @param files as with `-f`; or one directory, in which the lab reads what `docker compose` would
@@ -69,8 +64,14 @@ export class Lab implements AsyncDisposable {
     return new LabBuilder({ subject: { compose: files } });
   }
 
-  /** A copy of the project that this target file describes; or the target that this module exports. */
-  static target(file: string): LabBuilder {
+  /**
+   * A copy of the project that this target file describes; or the target that this module exports. If the target has
+   * faults of its own, declare their steps.
+   *
+   * @example
+   * Lab.target<{ maintenance: NodeSelector }>('target.yml');
+   */
+  static target<Own = never>(file: string): LabBuilder<Own> {
     return new LabBuilder({ subject: { target: file } });
   }
 
@@ -86,13 +87,13 @@ export class Lab implements AsyncDisposable {
   /** decides which nodes a role means, and what clients do */
   readonly seed: number;
   readonly #run: LabRun;
-  readonly #builder: LabBuilder;
+  readonly #builder: Pick<LabBuilder, 'sweep'>;
   #outcome: Promise<Outcome> | undefined;
 
   /** Not public: `start` of a builder makes a lab. */
   constructor(
     run: LabRun,
-    builder: LabBuilder,
+    builder: Pick<LabBuilder, 'sweep'>,
     { nodes, seed }: { readonly nodes: readonly string[]; readonly seed: number },
   ) {
     this.#run = run;
@@ -126,7 +127,7 @@ export class Lab implements AsyncDisposable {
   link(from: Who, to: Who, { port }: { readonly port?: string } = {}): Link<Fault> {
     const ends = { link: namesOf(to), from: namesOf(from), ...(port !== undefined && { ports: [port] }) };
     return new Link(
-      (fields) => this.inject({ ...ends, ...fields }),
+      (fields) => this.#inject({ ...ends, ...fields }),
       (predicate) => this.#run.predicates.push(({ text }) => Boolean(predicate(text))) - 1,
     );
   }
@@ -141,29 +142,33 @@ export class Lab implements AsyncDisposable {
     } = {},
   ): Promise<Fault> {
     const { port, ...rest } = options;
-    return this.inject({ isolate: namesOf(who), ...(port !== undefined && { ports: [port] }), ...rest });
+    return this.#inject({ isolate: namesOf(who), ...(port !== undefined && { ports: [port] }), ...rest });
   }
 
   /** Delays their traffic with other nodes, in each direction. */
   latency(who: Who, by: Duration): Promise<Fault> {
-    return this.inject({ latency: namesOf(who), by });
+    return this.#inject({ latency: namesOf(who), by });
   }
 
   /** SIGKILL. They start again at the heal. */
   kill(who: Who): Promise<Fault> {
-    return this.inject({ kill: namesOf(who) });
+    return this.#inject({ kill: namesOf(who) });
   }
 
   /** Their processes stand still, and their sockets stay open. */
   freeze(who: Who): Promise<Fault> {
-    return this.inject({ freeze: namesOf(who) });
+    return this.#inject({ freeze: namesOf(who) });
   }
 
   /**
    * Any fault, as a step of a scenario without its times: `{ 'power-loss': 'all' }`. Resolves when it is in force.
    * Unless another one is in force, the clients first work undisturbed for two seconds; in a shared project, for one.
    */
-  async inject(step: Step): Promise<Fault> {
+  inject(step: FaultStep<Own>): Promise<Fault> {
+    return this.#inject(step);
+  }
+
+  async #inject(step: UncheckedStep): Promise<Fault> {
     const { id, nodes } = await this.#run.call('inject', step);
     let healing: Promise<void> | undefined;
     const heal = (): Promise<void> => (healing ??= this.#run.call('heal', id));
@@ -174,7 +179,7 @@ export class Lab implements AsyncDisposable {
   }
 
   /** Plays steps at their times, as in a scenario file. Resolves after the recovery from the last one. */
-  play(steps: readonly Step[]): Promise<void> {
+  play(steps: readonly Step<Own>[]): Promise<void> {
     return this.#run.call('play', steps);
   }
 
@@ -203,7 +208,7 @@ export class Lab implements AsyncDisposable {
 }
 
 /** Immutable: each method returns a new builder, so tests can share one. */
-export class LabBuilder {
+export class LabBuilder<Own = never> {
   readonly #request: Request;
   readonly #extensions: Extensions;
   /** the process with the shared project; null: each lab has its own */
@@ -220,7 +225,7 @@ export class LabBuilder {
    * calls. Services, `clients`, `env`, `variables` and `claims` are merged by name, and all else is replaced.
    * @throws TypeError for a plug-in together with anything else
    */
-  use(target: TargetFields | Plugin): LabBuilder {
+  use<Added = never>(target: TargetFields | Plugin<Added>): LabBuilder<Own | Added> {
     const { use: before } = this.#request;
     if (before === undefined) return this.#with({ use: target });
     if ('plugin' in before || 'plugin' in target) throw new TypeError('a plug-in takes no other use()');
@@ -228,36 +233,39 @@ export class LabBuilder {
   }
 
   /** Adds clients that call your functions, in this process. They work beside the adapter or the steady probe. */
-  workload(name: string, workload: Workload): LabBuilder {
+  workload(name: string, workload: Workload): LabBuilder<Own> {
     return this.#extended('workloads', name, workload);
   }
 
   /** Adds a check of the final state to the verdict. `toHold(name)` asserts it alone. */
-  check(name: string, check: Check): LabBuilder {
+  check(name: string, check: Check): LabBuilder<Own> {
     return this.#extended('checks', name, check);
   }
 
   /** Adds a kind of fault, for `lab.inject({ [name]: 'db' })` and `lab.play`. */
-  fault(name: string, fault: CustomFault): LabBuilder {
+  fault<Name extends string>(
+    name: Name,
+    fault: CustomFault,
+  ): LabBuilder<Own | Readonly<Record<Name, NodeSelector>>> {
     return this.#extended('faults', name, fault);
   }
 
-  scale(service: string, replicas: number): LabBuilder {
+  scale(service: string, replicas: number): LabBuilder<Own> {
     return this.#with({ scale: { ...this.#request.scale, [service]: replicas } });
   }
 
   /** Adds claims to those of the target, or withdraws some. */
-  claims(claims: Claims): LabBuilder {
+  claims(claims: Claims): LabBuilder<Own> {
     return this.#with({ claims: { ...this.#request.claims, ...claims } });
   }
 
   /** Gives other values to the target's variables. */
-  variables(variables: NonNullable<TargetFields['variables']>): LabBuilder {
+  variables(variables: NonNullable<TargetFields['variables']>): LabBuilder<Own> {
     return this.#with({ variables: { ...this.#request.variables, ...variables } });
   }
 
   /** `power-loss` and `disk-full` need special disks from the start, and `clock` needs special clocks. */
-  prepareFor(...steps: readonly Step[]): LabBuilder {
+  prepareFor(...steps: readonly Step<Own>[]): LabBuilder<Own> {
     return this.#with({ prepareFor: [...(this.#request.prepareFor ?? []), ...steps] });
   }
 
@@ -266,7 +274,7 @@ export class LabBuilder {
    * its own verdict, and sees the data of the earlier ones. The project starts anew after a lab that did not pass, and
    * for a builder with other fields. A recovery must last 1.5 s instead of 5. It takes no adapter and no plug-in.
    */
-  shared(): LabBuilder {
+  shared(): LabBuilder<Own> {
     return new LabBuilder({ ...this.#request, isShared: true }, this.#extensions, {});
   }
 
@@ -276,23 +284,26 @@ export class LabBuilder {
   }
 
   /** Only a plug-in may also run as processes, without Docker. */
-  on(backend: 'containers' | 'processes'): LabBuilder {
+  on(backend: 'containers' | 'processes'): LabBuilder<Own> {
     return this.#with({ backend });
   }
 
   /** Default: a random one. The variable AETHEL_SEED overrides it. */
-  seed(seed: number): LabBuilder {
+  seed(seed: number): LabBuilder<Own> {
     return this.#with({ seed });
   }
 
   /** Where the directory with the report goes. Default: chaos-results */
-  resultsIn(directory: string): LabBuilder {
+  resultsIn(directory: string): LabBuilder<Own> {
     return this.#with({ resultsIn: directory });
   }
 
   /** Resolves when the system serves and the clients work. */
-  start(options: Starting = {}): Promise<Lab> {
-    return this.#open(options, async (run, request) => new Lab(run, this, await run.call('start', request)));
+  start(options: Starting = {}): Promise<Lab<Own>> {
+    return this.#open(
+      options,
+      async (run, request) => new Lab<Own>(run, this, await run.call('start', request)),
+    );
   }
 
   /**
@@ -339,11 +350,11 @@ export class LabBuilder {
     return shared.process;
   }
 
-  #with(changes: Partial<Request>): LabBuilder {
+  #with<Steps = Own>(changes: Partial<Request>): LabBuilder<Steps> {
     return new LabBuilder({ ...this.#request, ...changes }, this.#extensions, this.#shared);
   }
 
-  #extended(kind: keyof Extensions, name: string, added: unknown): LabBuilder {
+  #extended<Steps = Own>(kind: keyof Extensions, name: string, added: unknown): LabBuilder<Steps> {
     if (typeof name !== 'string' || added === undefined)
       throw new TypeError('give a name, and then the definition');
     const extensions = this.#extensions;

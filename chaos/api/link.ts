@@ -1,5 +1,6 @@
 /** The faults of one link, as methods. Each is a step `link` of a scenario. */
-import type { Duration, Step } from './types.ts';
+import type { UncheckedStep } from './protocol.ts';
+import type { Duration } from './step-values.ts';
 
 /** `request`: from the client to the server. `answer`: back. */
 export interface Way {
@@ -22,12 +23,12 @@ export type Moment = Way & Aim;
 
 /** Each method resolves when its fault is in force. `heal` of that throws unless it has hit traffic. */
 export class Link<Fault> {
-  readonly #inject: (fields: Step) => Promise<Fault>;
+  readonly #inject: (fields: UncheckedStep) => Promise<Fault>;
   readonly #register: (predicate: (request: string) => boolean) => number;
 
   /** Not public: `lab.link` makes one. */
   constructor(
-    inject: (fields: Step) => Promise<Fault>,
+    inject: (fields: UncheckedStep) => Promise<Fault>,
     register: (predicate: (request: string) => boolean) => number,
   ) {
     this.#inject = inject;
@@ -94,7 +95,7 @@ export class Link<Fault> {
     return this.#aimed({ status }, options);
   }
 
-  #aimed(effect: Step, { match, ...options }: Moment): Promise<Fault> {
+  #aimed(effect: UncheckedStep, { match, ...options }: Moment): Promise<Fault> {
     if (match === undefined) return this.#inject({ ...options, ...effect });
     if (typeof match !== 'function' && typeof match !== 'string' && typeof match?.source !== 'string')
       return Promise.reject(new TypeError('match must be a text, a regular expression or a function'));

@@ -1,6 +1,9 @@
 /** What a test and its lab's process (../session) say to each other, as JSON over Node's IPC channel. */
 import type { Invocation, Outline, Returned } from '../workloads/custom/host.ts';
-import type { Claims, Fields, Outcome, Plugin, Step, SweepChoices, Swept, TargetFields } from './types.ts';
+import type { Claims, Fields, Outcome, Plugin, SweepChoices, Swept, TargetFields } from './types.ts';
+
+/** A step as the session receives it. JavaScript tests have no types, so the session validates every step. */
+export type UncheckedStep = object;
 
 /** Paths are relative to the working directory, which both processes share. */
 export interface Request {
@@ -9,13 +12,13 @@ export interface Request {
     | { readonly target: string }
     /** their ids, by service */
     | { readonly containers: Readonly<Record<string, readonly string[]>> };
-  readonly use?: TargetFields | Plugin;
+  readonly use?: TargetFields | Plugin<unknown>;
   /** of the test's own functions, which stay in its process */
   readonly outline?: Outline;
   readonly scale?: Readonly<Record<string, number>>;
   readonly claims?: Claims;
   readonly variables?: TargetFields['variables'];
-  readonly prepareFor?: readonly Step[];
+  readonly prepareFor?: readonly UncheckedStep[];
   readonly backend?: 'containers' | 'processes';
   readonly seed?: number;
   readonly resultsIn?: string;
@@ -27,9 +30,9 @@ export interface Commands {
   start(request: Request): Promise<{ readonly nodes: readonly string[]; readonly seed: number }>;
   /** In place of `start`. */
   sweep(request: Request, choices: SweepChoices): Promise<Swept>;
-  inject(step: Step): Promise<{ readonly id: number; readonly nodes: readonly string[] }>;
+  inject(step: UncheckedStep): Promise<{ readonly id: number; readonly nodes: readonly string[] }>;
   heal(id: number): Promise<void>;
-  play(steps: readonly Step[]): Promise<void>;
+  play(steps: readonly UncheckedStep[]): Promise<void>;
   leader(): Promise<string | null>;
   status(
     node: string,

@@ -1,26 +1,15 @@
 /** The data of the API. Targets and steps have the same fields as in their files. */
-
-/** Milliseconds, or a text like `250ms`, `1.5s` or `2m`. */
-export type Duration = number | `${number}${'ms' | 's' | 'm'}`;
+import type { Duration } from './step-values.ts';
 
 /** Names a plug-in for `use`. `plugin`: the URL of a module that exports `subjectOf`; see `aethel-chaos/plugin`. */
-export interface Plugin {
+export interface Plugin<Own = never> {
   readonly plugin: string;
+  /** Never set. Its type declares the steps that the plug-in adds. */
+  readonly steps?: Own;
 }
 
 /** Some fields of a node's status. */
 export type Fields = Readonly<Record<string, string | number | boolean | null>>;
-
-/** One verb with the nodes that it hits, and its fields: `{ isolate: 'leader', for: '5s' }`. Checked at run time. */
-export interface Step {
-  /** calm time after the recovery from all earlier steps; default 2s */
-  readonly after?: Duration;
-  /** from the last recovery, without waiting for earlier steps */
-  readonly at?: Duration;
-  /** default 5s */
-  readonly for?: Duration;
-  readonly [verbOrField: string]: unknown;
-}
 
 type OfData = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';
 type OfBank = 'conservation' | 'linearizable-bank';

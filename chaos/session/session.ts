@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe } from '../api/protocol.ts';
-import type { Commands, Request } from '../api/protocol.ts';
-import type { Outcome, Step, SweepChoices, Swept } from '../api/types.ts';
+import type { Commands, Request, UncheckedStep } from '../api/protocol.ts';
+import type { Outcome, SweepChoices, Swept } from '../api/types.ts';
 import type { Invoke } from '../workloads/custom/host.ts';
 import { handleOf } from '../workloads/custom/module.ts';
 import type { NodeHandle } from '../workloads/custom/types.ts';
@@ -35,7 +35,7 @@ interface Started {
   readonly clients: readonly Clients[];
   readonly nemesis: Nemesis;
   /** @throws BadFileError */
-  readonly plan: (steps: readonly Step[]) => Schedule['steps'];
+  readonly plan: (steps: readonly UncheckedStep[]) => Schedule['steps'];
 }
 
 const SEED_MAX = 0xffff_ffff;
@@ -98,7 +98,7 @@ export class Session implements Commands {
     return (this.#sweeping = sweeping());
   }
 
-  async inject(given: Step): ReturnType<Commands['inject']> {
+  async inject(given: UncheckedStep): ReturnType<Commands['inject']> {
     const [step, ...more] = this.#plan([given]);
     if (step?.do !== 'fault' || more.length > 0 || ['after', 'at', 'for'].some((time) => time in given))
       throw new TypeError('inject takes one fault, without times; use play for other steps');
@@ -117,7 +117,7 @@ export class Session implements Commands {
     throw new Error(describe(lines, await this.finish()));
   }
 
-  play(given: readonly Step[]): Promise<void> {
+  play(given: readonly UncheckedStep[]): Promise<void> {
     const [steps, { nemesis }] = [this.#plan(given), this.#parts];
     if (!nemesis.isIdle) throw new TypeError('heal all faults before play');
     return this.#during(play(nemesis, steps));
@@ -207,7 +207,7 @@ export class Session implements Commands {
       resultsIn = 'chaos-results',
     } = request;
     const fixed = { target, nodes, seed, rounds: 1, durationMs: null };
-    const parse = (steps: readonly Step[]): RunOptions['scenario'] =>
+    const parse = (steps: readonly UncheckedStep[]): RunOptions['scenario'] =>
       target.parse(
         JSON.stringify({ name: 'test', hypothesis: 'A test chose the steps.', steps, claims, variables }),
         {
@@ -215,7 +215,7 @@ export class Session implements Commands {
           nodes,
         },
       );
-    const calmed = (step: Step): Step =>
+    const calmed = (step: UncheckedStep): UncheckedStep =>
       isShared && !('at' in step) ? { after: SHARED_CALM_MS, ...step } : step;
     // A step may also be a fault as schedule.json has it.
     const plan: Started['plan'] = (steps) =>
@@ -271,7 +271,7 @@ export class Session implements Commands {
   }
 
   /** @returns steps with new ids. @throws BadFileError */
-  #plan(given: readonly Step[]): Schedule['steps'] {
+  #plan(given: readonly UncheckedStep[]): Schedule['steps'] {
     if (this.#isFinishing)
       throw new TypeError('the lab has finished; inject faults before you check a claim');
     return this.#parts.plan(given).map((step) => ({ ...step, id: this.#ids++ }));

@@ -11,6 +11,8 @@ const SECTIONS = {
   Checks: 'api/checks.ts',
   Matchers: 'api/jest.ts',
   'Workloads, checks and faults': 'workloads/custom/types.ts',
+  Steps: 'api/steps.ts',
+  'Values in steps': 'api/step-values.ts',
   Data: 'api/types.ts',
   'Adapter modules': 'workloads/adapter/adapter-types.ts',
 };

@@ -1,4 +1,4 @@
-/** The generated pages: each path, and the function that gives its text. */
+/** The generated pages and types: each path, and the function that gives its text. */
 import { httpPage } from './http-page.ts';
 import { formatClientLimitsPage } from './client-limits-page.ts';
 import { commandsPage } from './commands-page.ts';
@@ -7,8 +7,11 @@ import { settingsPage } from './settings-page.ts';
 import { faultsPage } from './faults-page.ts';
 import { labApiPage } from './lab-api-page.ts';
 import { labCommandsPage } from './lab-commands-page.ts';
+import { formatBuiltInSteps, formatLatticeSteps } from './step-types.ts';
 
 export const GENERATED_PAGES: Readonly<Record<string, () => string | Promise<string>>> = {
+  'chaos/api/built-in-steps.ts': formatBuiltInSteps,
+  'gate/lattice-steps.ts': formatLatticeSteps,
   'docs/reference/http.md': httpPage,
   'docs/reference/commands.md': commandsPage,
   'docs/reference/metrics.md': metricsPage,

@@ -3,6 +3,7 @@
  * clients write. `heal` throws unless both are proven. What this engine does not support is skipped.
  */
 import { Lab } from 'aethel-chaos';
+import type { FaultStep } from 'aethel-chaos';
 import { lattice } from 'aethel-gate';
 import { connectEngine, removeRun } from '../../chaos/backends/docker/engine.ts';
 import { ensureFaultsImage } from '../../chaos/backends/docker/image.ts';
@@ -36,7 +37,12 @@ describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
     .use(lattice)
     .scale('node', 3)
     .on(backend)
-    .prepareFor(...examples.map(({ spec }) => spec).filter((spec) => reasonOf(spec) === null));
+    .prepareFor(
+      ...examples
+        .map(({ spec }) => spec)
+        .filter((spec) => reasonOf(spec) === null)
+        .map(toStep),
+    );
   /** The examples share a lab, in their order: `restore` needs `backup`. After a failure, the next gets a new one. */
   let shared: Lab | undefined;
   const withLab = (use: (lab: Lab) => Promise<void>) => async (): Promise<void> => {
@@ -53,7 +59,7 @@ describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
     const reason = reasonOf(spec);
     (reason === null ? it : it.skip)(
       `${name} ${reason === null ? 'takes effect and heals' : `is unsupported: ${reason}`}`,
-      withLab(async (lab) => (await lab.inject(spec)).heal()),
+      withLab(async (lab) => (await lab.inject(toStep(spec))).heal()),
     );
   }
 
@@ -77,3 +83,8 @@ describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
       }),
     );
 });
+
+/** The lab also accepts a fault as schedule.json has it. Users write no such faults, so they have no type. */
+function toStep(spec: FaultSpec): FaultStep {
+  return spec as unknown as FaultStep;
+}

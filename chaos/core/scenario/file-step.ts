@@ -1,6 +1,6 @@
 /** A step of a scenario file, such as `{ freeze: leader, after: 2s, for: 6s }`: a verb, its fields and its times. */
 import { z } from 'zod';
-import { Duration } from '../util/files.ts';
+import { describeUnknownKeys, Duration } from '../util/files.ts';
 import type { Layout } from './scenario.ts';
 import type { PlanContext, Planned } from './scheduled.ts';
 import { problemOfWho, select, Who } from './selectors.ts';
@@ -40,7 +40,7 @@ export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.Zo
       (key) => !named.some((one) => key in (verbs.get(one)?.fields ?? {})),
     );
     const verb = others.length === 0 ? verbs.get(name) : undefined;
-    const parsed = verb && schemaOf(name, verb).safeParse(given);
+    const parsed = verb && schemaOf(name, verb).safeParse(given, { error: describeUnknownKeys });
     const all = [...verbs.keys()].join(', ');
     if (parsed === undefined)
       context.addIssue(

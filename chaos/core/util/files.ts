@@ -64,7 +64,7 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
 }
 
 /** Words the problem of an unknown key, so that it lists the valid keys. Other problems keep their message. */
-function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefined {
+export function describeUnknownKeys(issue: z.core.$ZodRawIssue): string | undefined {
   if (issue.code !== 'unrecognized_keys' || !(issue.inst instanceof z.ZodObject)) return undefined;
 
   const unknownKeys = issue.keys.map((key) => JSON.stringify(key)).join(', ');
