@@ -16,6 +16,7 @@ import { create } from 'tar';
 import { connectEngine } from '../chaos/backends/docker/engine.ts';
 import { baseImage, buildOnBase, inspectImage } from '../chaos/backends/docker/image.ts';
 import client from '../client/package.json' with { type: 'json' };
+import nodeManifest from '../node/package.json' with { type: 'json' };
 import project from '../package.json' with { type: 'json' };
 import { packLab } from './build-lab.ts';
 import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
@@ -87,18 +88,46 @@ async function packChart({ file }: Job): Promise<void> {
   await create({ file, cwd, prefix: 'aethel', gzip: true, portable: true, noMtime: true }, files.toSorted());
 }
 
+/** The parts of a CycloneDX document that a release changes. */
+interface Sbom {
+  serialNumber?: string;
+  readonly metadata: { timestamp: string; readonly component: { name: string; readonly 'bom-ref': string } };
+  components: readonly { readonly 'bom-ref': string }[];
+  dependencies: readonly { readonly ref: string; readonly dependsOn: readonly string[] }[];
+}
+
 /** npm's list of the node's dependencies (CycloneDX), without what differs from run to run. */
 async function writeSbom({ file }: Job): Promise<void> {
   const sbom = JSON.parse(
-    await run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--omit', 'dev', '--workspace', 'node'),
-  ) as {
-    serialNumber?: string;
-    readonly metadata: { timestamp: string; readonly component: { name: string } };
-  };
+    await run('npm', 'sbom', '--sbom-format', 'cyclonedx', '--workspace', 'node'),
+  ) as Sbom;
+  removeUnshipped(sbom);
+
   delete sbom.serialNumber;
   sbom.metadata.timestamp = await run('git', 'log', '-1', '--format=%cI');
   sbom.metadata.component.name = project.name;
   writeJson(file, sbom);
+}
+
+/** npm's own `--omit dev` also omits a shipped package if a development tool needs it too. */
+function removeUnshipped(sbom: Sbom): void {
+  const nodeRef = `${nodeManifest.name}@${nodeManifest.version}`;
+  const toolRefs = Object.entries(nodeManifest.devDependencies).map(([name, pinned]) => `${name}@${pinned}`);
+
+  // The loop also visits the entries that it adds.
+  const shipped = new Set([nodeRef]);
+  for (const parent of shipped) {
+    const children = sbom.dependencies
+      .filter(({ ref }) => ref === parent)
+      .flatMap(({ dependsOn }) => dependsOn);
+    for (const child of children) if (!toolRefs.includes(child)) shipped.add(child);
+  }
+
+  sbom.components = sbom.components.filter((component) => shipped.has(component['bom-ref']));
+  const shippedEdges = sbom.dependencies
+    .filter(({ ref }) => shipped.has(ref))
+    .map(({ ref, dependsOn }) => ({ ref, dependsOn: dependsOn.filter((child) => shipped.has(child)) }));
+  sbom.dependencies = [{ ref: sbom.metadata.component['bom-ref'], dependsOn: [nodeRef] }, ...shippedEdges];
 }
 
 /** The engine keeps the tag only if it had it before. */

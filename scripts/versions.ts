@@ -3,8 +3,9 @@ import { readFileSync } from 'node:fs';
 import { VERSION } from '../node/version.ts';
 
 const COPIES = {
-  'package-lock.json': /"name": "aethel-(?:lattice|chaos)",\s+"version": "(.+)"/g,
+  'package-lock.json': /"name": "aethel-(?:lattice|chaos|node)",\s+"version": "(.+)"/g,
   'chaos/package.json': /^ {2}"version": "(.+)"/gm,
+  'node/package.json': /^ {2}"version": "(.+)"/gm,
   'kubernetes/chart/Chart.yaml': /^(?:version|appVersion): (.+)/gm,
   'kubernetes/aethel.yaml': /(?:io\/version: "|aethel\/node:)(.+)"/g,
   // The first section only.

@@ -67,7 +67,9 @@ describe('the release', () => {
     expect(new Set(checked.split('\n'))).toEqual(new Set(files.map((file) => `${file}: OK`)));
     const subject = sumsIn(release).filter(({ name }) => name !== 'provenance.json');
     expect(JSON.parse(read(release, 'provenance.json'))).toMatchObject({ subject });
-    expect(read(release, 'sbom.cdx.json')).toContain('pkg:npm/lmdb@');
+    const sbom = read(release, 'sbom.cdx.json');
+    for (const name of ['lmdb', 'express', 'sodium-native']) expect(sbom).toContain(`pkg:npm/${name}@`);
+    expect(sbom).not.toMatch(/pkg:npm\/(esbuild|jest|testcontainers)@/);
     expect(read(release, 'CHANGELOG.md')).toContain(`## ${VERSION}`);
   });
 
