@@ -308,6 +308,7 @@ const COMMANDS: Readonly<Record<string, Definition>> = {
       pack,
       trust,
       target: chooseTarget(given),
+      needsSameTarget: given.target !== undefined,
       needsWholeGate: wholeGate,
     }),
   },

@@ -28,6 +28,8 @@ export interface VerifyOptions {
   readonly trust: string | null;
   /** only a pack with all scenarios of the target's fixed gate passes */
   readonly needsWholeGate: boolean;
+  /** The user has named the target, so the pack of any other is refused. */
+  readonly needsSameTarget: boolean;
 }
 
 /** Signs what the directory holds, and judges nothing. */
@@ -54,12 +56,18 @@ export async function performPack(command: PackOptions): Promise<number> {
 }
 
 export async function performVerify(
-  { pack, trust, needsWholeGate }: VerifyOptions,
+  { pack, trust, needsWholeGate, needsSameTarget }: VerifyOptions,
   target: Target | null,
 ): Promise<number> {
   if (!existsSync(pack)) throw new UsageError(`there is no file ${pack}`);
   try {
     const verified = await verifyPack(pack, trust, target);
+    const foreignRun = verified.runs.find(({ results }) => results.target !== target?.name);
+    if (needsSameTarget && foreignRun !== undefined)
+      throw new PackRefusedError(
+        `it is a pack of the target ${foreignRun.results.target}, not of ${target?.name}`,
+      );
+
     process.stdout.write(renderVerified(verified, trust !== null, target));
     const isTooLittle = needsWholeGate && !verified.isWholeGate;
     if (isTooLittle) console.log('NOT THE WHOLE GATE: the packer may have left out runs that failed.');

@@ -11,6 +11,8 @@ import type { Scenario } from '../core/scenario/scenario.ts';
 import { scheduled } from '../core/scenario/scheduled.ts';
 import type { Target } from '../core/target.ts';
 import { runGateAndReport } from '../report/write.ts';
+import { EXIT_CODES } from '../core/verdict.ts';
+import { performVerify } from './commands.ts';
 import { loadKey } from './key.ts';
 import { PackRefusedError } from './open.ts';
 import { renderVerified } from './text.ts';
@@ -77,7 +79,9 @@ describe('the pack of a scenario', () => {
     const verified = await verifiedPack(directory, { ...results, run: results.gateId });
 
     expect(verified.isWholeGate).toBe(false);
-    expect(renderVerified(verified, true, LATTICE)).toMatch(/db\/p2p-cut on .* the packer's own claims/);
+    expect(renderVerified(verified, true, LATTICE)).toMatch(
+      /db\/p2p-cut on .* the packer's own claims\n+NOT COMPARED/,
+    );
   });
 
   it.each(['p2p-cut', 'calm'])(
@@ -92,6 +96,19 @@ describe('the pack of a scenario', () => {
       );
     },
   );
+
+  it.each([
+    [false, EXIT_CODES.inconclusive],
+    [true, EXIT_CODES.fail],
+  ])('is refused only if the user has named another target: %s', async (needsSameTarget, exitCode) => {
+    jest.spyOn(console, 'log').mockReturnValue();
+    const { directory, results } = await gateOf([]);
+    const pack = path.join(newDirectory(), 'pack');
+    writePack(directory, { ...results, run: results.gateId }, loadKey(`${pack}.pem`), pack);
+
+    const options = { pack, trust: null, needsWholeGate: false, needsSameTarget };
+    expect(await performVerify(options, LATTICE)).toBe(exitCode);
+  });
 
   it('says that the packer chose the claims, and prints them on one line', async () => {
     const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), false, LATTICE);

@@ -6,6 +6,9 @@ import { unjudgedIn } from './judge-again.ts';
 import { isOfFixedGate, shippedAs } from './shipped.ts';
 import type { Verified } from './verify.ts';
 
+const NOT_COMPARED =
+  "NOT COMPARED with a gate of yours: the packer has chosen the target's name, its scenarios and their claims.";
+
 /** @param isTrusted the reader has named the signer's fingerprint */
 export function renderVerified(
   { manifest, signer, runs, missing, scope }: Verified,
@@ -28,7 +31,7 @@ export function renderVerified(
     ...table(
       ['judged again', 'verdict', 'claims', 'calls ok', ''],
       runs.map(({ results, checks, known }) => [
-        `${describeScenario(results, target)} on ${results.nodes.length} ${results.backend}`,
+        `${describeScenario(results.scenario, results, target)} on ${results.nodes.length} ${results.backend}`,
         results.verdict.toUpperCase(),
         `${checks.filter((check) => check.verdict === 'pass').length} of ${checks.length} hold`,
         String(results.calls.ok),
@@ -38,7 +41,8 @@ export function renderVerified(
     ...(missing.length === 0
       ? []
       : [`PARTIAL: ${missing.length} of the gate's scenarios are missing: ${missing.join(', ')}`]),
-    ...linesOfEarly(runs),
+    ...(runs.every(({ results }) => isOfFixedGate(results, target)) ? [] : [NOT_COMPARED]),
+    ...linesOfEarly(runs, target),
     `${isTrusted ? 'VERIFIED' : 'INTACT'}: judged again, the verdict is ${verdict.toUpperCase()} as before${but}`,
     ...(isTrusted
       ? []
@@ -58,8 +62,10 @@ function describeScope(scope: NonNullable<Verified['scope']>, missing: Verified[
 }
 
 /** Names the runs that ended early, and the chapters that were skipped; empty if there are none. */
-function linesOfEarly(runs: Verified['runs']): readonly string[] {
-  const early = runs.map(({ results }) => unjudgedIn(results)).filter((names) => names.length > 0);
+function linesOfEarly(runs: Verified['runs'], target: Target | null): readonly string[] {
+  const early = runs
+    .map(({ results }) => unjudgedIn(results).map((name) => describeScenario(name, results, target)))
+    .filter((names) => names.length > 0);
   if (early.length === 0) return [];
   const names = oneLine(early.flat().join(', '));
   return [
@@ -69,8 +75,8 @@ function linesOfEarly(runs: Verified['runs']): readonly string[] {
 }
 
 /** Another target's scenario is shown with that target's name, so that it cannot pass for one of the verifier's. */
-function describeScenario(results: Results, target: Target | null): string {
-  return isOfFixedGate(results, target) ? results.scenario : `${results.target}/${results.scenario}`;
+function describeScenario(name: string, results: Results, target: Target | null): string {
+  return isOfFixedGate(results, target) ? name : `${results.target}/${name}`;
 }
 
 function remarkOn(results: Results, breaks: readonly string[], target: Target | null): string {

@@ -8,6 +8,7 @@ export default {
   name: 'all-pairs',
   // `verify` would compare with `scenarios`, which are those of the ordinary gate.
   hasFixedGate: false,
+  omitsDiagnosis: false,
   gate: ALL_PAIRS.map((scenario) => ({ scenario })),
   // Only containers have clocks and disks of their own.
   backends: ['containers'],
