@@ -2,12 +2,12 @@
  * The chaos lab as the npm package aethel-chaos, for use in other projects. It has the API and the commands for targets
  * and packs, and nothing of the node, the simulator or the gate.
  */
-import { cpSync, globSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { build } from 'esbuild';
 import type { BuildOptions } from 'esbuild';
 import manifest from '../chaos/package.json' with { type: 'json' };
-import { compile, copyPages, npmPack, ROOT, type Job } from './packing.ts';
+import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
 
 const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
 /** Files that the lab reads at run time, by their name in the package. */
@@ -27,13 +27,24 @@ export async function packLab(job: Job): Promise<void> {
   const { directory } = job;
   await buildPrograms(directory);
   await buildApi(directory);
+  await buildTypes(directory);
   copyPages(globSync(PAGES, { cwd: ROOT }), directory);
   for (const [name, source] of Object.entries(FILES))
     cpSync(path.join(ROOT, source), path.join(directory, name), { recursive: true });
+  await writeSchemas(path.join(directory, 'schemas'));
 
   // The workspace exports its sources. As in pnpm and Yarn, `publishConfig` has the fields that differ in the tarball.
   const { publishConfig, devDependencies: _unpublished, ...shared } = manifest;
   await npmPack(job, { ...shared, ...publishConfig });
+}
+
+/** JSON Schemas, with which editors complete and check the files. */
+async function writeSchemas(directory: string): Promise<void> {
+  const printSchema = (...args: readonly string[]): Promise<string> =>
+    run(process.execPath, 'chaos/main.ts', 'target', 'schema', ...args);
+  mkdirSync(directory);
+  writeFileSync(path.join(directory, 'target.json'), await printSchema());
+  writeFileSync(path.join(directory, 'scenario.json'), await printSchema('scenario'));
 }
 
 async function buildPrograms(outdir: string): Promise<void> {
@@ -70,5 +81,14 @@ async function buildApi(outdir: string): Promise<void> {
       { name: 'shared', setup: (on) => on.onResolve({ filter: /^\.\/lab-process\.ts$/ }, () => shared) },
     ],
   });
-  await compile('scripts/lab.tsconfig.json', path.join(outdir, 'types'));
+}
+
+/** TypeScript takes a declaration's module format from its package.json, and the entry points differ in that. */
+async function buildTypes(outdir: string): Promise<void> {
+  const commonJsTypes = path.join(outdir, 'types');
+  await compile('scripts/lab.tsconfig.json', commonJsTypes);
+
+  const moduleTypes = path.join(outdir, 'types-esm');
+  cpSync(commonJsTypes, moduleTypes, { recursive: true });
+  writeJson(path.join(moduleTypes, 'package.json'), { type: 'module' });
 }

@@ -2,6 +2,7 @@
 import { chmodSync, copyFileSync, existsSync, globSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
+import { nodeImageOf } from '../../gate/cluster/containers/image.ts';
 import { VERSION } from '../../node/version.ts';
 import { deadLinks } from '../../scripts/docs/links.ts';
 import { ROOT } from '../../scripts/packing.ts';
@@ -11,6 +12,7 @@ import { CLUSTER_KEY } from '../support/cluster-keys.ts';
 import { newDirectory } from '../support/directory.ts';
 import { simulatedPack } from '../support/lab/simulated-pack.ts';
 import { checkProgram, needs } from '../support/requirements.ts';
+import { copyCheckoutWithLab } from './checkout.ts';
 import { Project } from './project.ts';
 
 const TSC = 'tsc --strict --target esnext --types node,jest';
@@ -153,6 +155,43 @@ describe('the release', () => {
     expect(help.stdout).not.toMatch(/lattice|ledger/i);
   });
 
+  it('has a lab that passes publint and are-the-types-wrong', async () => {
+    await project.succeeds(`publint run --strict ${tarball('aethel-chaos')}`);
+    await project.succeeds(`attw ${tarball('aethel-chaos')} --exclude-entrypoints plugin`);
+    // The API for plug-ins is an ES module. attw applies the rules of Node 16, but Node 24 can require such a module.
+    await project.succeeds(
+      `attw ${tarball('aethel-chaos')} --entrypoints plugin --ignore-rules cjs-resolves-to-esm`,
+    );
+    await project.succeeds(`node -e "require('aethel-chaos/plugin')"`);
+  });
+
+  it.each([
+    ['target', 'services'],
+    ['scenario', 'steps'],
+  ])('has a lab with the JSON Schema of a %s', async (name, field) => {
+    const { stdout } = await project.succeeds(
+      `node -p "require('aethel-chaos/schemas/${name}.json').required.join()"`,
+    );
+    expect(stdout).toContain(field);
+  });
+
+  it(
+    'has a lab with which the gate passes, without the sources of the lab',
+    async () => {
+      const checkout = await copyCheckoutWithLab(tarball('aethel-chaos'));
+      try {
+        const output = await run('npm', ['run', 'chaos', '--', '--cluster', 'containers'], {
+          cwd: checkout,
+          timeout: SET_UP_MS,
+        });
+        expect(output).toMatch(/^4 of 4 scenarios passed on 5 containers/m);
+      } finally {
+        await docker(['image', 'rm', '--force', nodeImageOf(checkout)]);
+      }
+    },
+    SET_UP_MS,
+  );
+
   it('has a lab that refuses an old Node', async () => {
     project.write('old.cjs', 'Object.defineProperty(process.versions, "node", { value: "20.1.0" })');
     const ended = await project.start('aethel-chaos', { NODE_OPTIONS: '--require ./old.cjs' }).ended;
@@ -175,6 +214,15 @@ it.concurrent.each([
 ])('passes the examples of the README under %s', async (_runner, line, count) => {
   const { stdout, stderr } = await project.succeeds(line);
   expect(stdout + stderr).toMatch(new RegExp(`Tests:? +${count} passed`));
+});
+
+it.concurrent("passes the README's plain example under node:test", async () => {
+  project.write(
+    'esm/node-test.mts',
+    project.read('esm/plain.test.ts').replace("from 'vitest'", "from 'node:test'"),
+  );
+  const { stdout } = await project.succeeds('node --test --test-reporter tap esm/node-test.mts');
+  expect(stdout).toMatch(/^# pass 1$/m);
 });
 
 it.concurrent('prints the counterexample, the seed and the report of a broken project', async () => {

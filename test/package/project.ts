@@ -16,7 +16,7 @@ import manifest from '../../package.json' with { type: 'json' };
 import { blocksOf } from '../support/fenced-blocks.ts';
 
 const TOOLS = ['jest', 'typescript', 'testcontainers', '@types/jest', '@types/node'] as const;
-const VITEST = 'vitest@5.1.2';
+const OTHER_TOOLS = 'vitest@5.1.2 publint@0.3.25 @arethetypeswrong/cli@0.18.6';
 const NOBODY = 65_534;
 const IS_ROOT = process.getuid?.() === 0;
 
@@ -41,7 +41,7 @@ export class Project {
   /** The tests of the README are put in both cjs/ and esm/, whose package.json decides what tsc makes of them. */
   async installLab(tarball: string): Promise<void> {
     const tools = TOOLS.map((name) => `${name}@${manifest.devDependencies[name]}`).join(' ');
-    await this.install(`--save-dev --ignore-scripts ${tarball} ${tools} ${VITEST}`);
+    await this.install(`--save-dev --ignore-scripts ${tarball} ${tools} ${OTHER_TOOLS}`);
     await this.succeeds('mkdir cjs esm broken');
     this.write('cjs/package.json', '{ "type": "commonjs" }');
     this.write('esm/package.json', '{ "type": "module" }');
