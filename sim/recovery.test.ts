@@ -302,6 +302,23 @@ it('an admission that is sent to the newcomer itself does not vouch for a revoke
   expect([a, b, newcomer].map((host) => hasKey(host, 'payee'))).toEqual([false, false, false]);
 });
 
+it('a newcomer does not take its own admission, from a node that has no list, for the whole list', () => {
+  const cluster = new Cluster(5, { hasOperator: true, running: 3 });
+  const [a, unadmitted, newcomer] = [cluster.getHost(0), cluster.getHost(3), cluster.getHost(4)];
+  cluster.write(a, 'balance');
+  cluster.isolate(unadmitted, newcomer);
+  for (const host of [unadmitted, newcomer]) host.start(null, { isJoining: true });
+  cluster.settle();
+
+  cluster.decide('admit', [newcomer], [unadmitted]);
+  expect(newcomer.core.members().isMember).toBe(true);
+  expect(newcomer.core.hasMemberList).toBe(false);
+
+  cluster.isolate();
+  cluster.decide('admit', [newcomer], [a]);
+  expect([newcomer.core.members().counted, hasKey(newcomer, 'balance')]).toEqual([4, true]);
+});
+
 it('a newcomer that loses its store before it has met a member catches up without an operator', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 3 });
   const [a, newcomer] = [cluster.getHost(0), cluster.getHost(3)];

@@ -320,8 +320,10 @@ export class Roster {
    * have the others, for good. So it waits until the list has a member that it hears, or until it has caught up.
    */
   #mayEnforce(list: ReadonlySet<NodeId>): boolean {
-    const { contact, isHeard, hasCaughtUp } = this.#modules;
-    return hasCaughtUp() || [...contact.ids()].some((id) => list.has(id) && isHeard(id));
+    const { contact, isHeard, hasCaughtUp, hasMemberList } = this.#modules;
+    // Empty nodes that hear only each other count as caught up, although they may have met no member yet.
+    if (hasCaughtUp() && hasMemberList()) return true;
+    return [...contact.ids()].some((id) => list.has(id) && isHeard(id));
   }
 
   #enforce(list: ReadonlySet<NodeId>): void {

@@ -279,6 +279,10 @@ export class Recovery {
     const members = this.#getFormerMembers(this.#plan).filter((id) => this.#canContribute(id));
     if (this.#plan !== null) return { members, needed: computeRecoveryQuorum(members.length) };
 
+    // A list that names only this node has come from no member, and keeps nobody out while it is incomplete.
+    if (members.length === 0 && this.#modules.step.seeds > 0)
+      return { members, needed: 1, isIncomplete: true };
+
     if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, needed: 1 };
 
     // A newcomer has forgotten nothing, so it only has to form a majority together with its sources.
