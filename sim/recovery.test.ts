@@ -302,21 +302,53 @@ it('an admission that is sent to the newcomer itself does not vouch for a revoke
   expect([a, b, newcomer].map((host) => hasKey(host, 'payee'))).toEqual([false, false, false]);
 });
 
-it('a newcomer does not take its own admission, from a node that has no list, for the whole list', () => {
+it.each([false, true])(
+  'a newcomer does not take its own admission for the whole list (restart: %s)',
+  (restarts) => {
+    const cluster = new Cluster(5, { hasOperator: true, running: 3 });
+    const [a, unadmitted, newcomer] = [cluster.getHost(0), cluster.getHost(3), cluster.getHost(4)];
+    cluster.write(a, 'balance');
+    cluster.isolate(unadmitted, newcomer);
+    for (const host of [unadmitted, newcomer]) host.start(null, { isJoining: true });
+    cluster.settle();
+
+    cluster.decide('admit', [newcomer], [unadmitted]);
+    expect(newcomer.core.members().isMember).toBe(true);
+    expect(newcomer.core.hasMemberList).toBe(false);
+
+    if (restarts) {
+      newcomer.kill();
+      newcomer.start(null, { isJoining: true });
+    }
+    cluster.isolate();
+    cluster.decide('admit', [newcomer], [a]);
+    expect([newcomer.core.members().counted, hasKey(newcomer, 'balance')]).toEqual([4, true]);
+  },
+);
+
+it('a newcomer does not trust a list that names only the one peer that has sent it', () => {
   const cluster = new Cluster(5, { hasOperator: true, running: 3 });
-  const [a, unadmitted, newcomer] = [cluster.getHost(0), cluster.getHost(3), cluster.getHost(4)];
-  cluster.write(a, 'balance');
-  cluster.isolate(unadmitted, newcomer);
-  for (const host of [unadmitted, newcomer]) host.start(null, { isJoining: true });
+  const [peer, newcomer] = [cluster.getHost(3), cluster.getHost(4)];
+  cluster.isolate(peer, newcomer);
+  peer.start(null, { isJoining: true });
+  cluster.decide('admit', [peer, newcomer], [peer]);
+
+  newcomer.start(null, { isJoining: true });
+  cluster.settle();
+  expect(newcomer.core.getRecoveryReport()).toMatchObject({ stage: 'member_list', received: 1, needed: 2 });
+});
+
+it('a node that has lost its list does not trust one that names only itself and removals', () => {
+  const cluster = new Cluster(3, { hasOperator: true, running: 2 });
+  const [a, b, stranger] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+  cluster.isolate(a, stranger);
+  a.restartWithoutStore({ keepsMemberFile: false });
+  stranger.start(null, { isJoining: true });
   cluster.settle();
 
-  cluster.decide('admit', [newcomer], [unadmitted]);
-  expect(newcomer.core.members().isMember).toBe(true);
-  expect(newcomer.core.hasMemberList).toBe(false);
-
-  cluster.isolate();
-  cluster.decide('admit', [newcomer], [a]);
-  expect([newcomer.core.members().counted, hasKey(newcomer, 'balance')]).toEqual([4, true]);
+  cluster.decide('revoke', [b, stranger], [a]);
+  cluster.decide('admit', [a], [a]);
+  expect(a.core.hasMemberList).toBe(false);
 });
 
 it('a newcomer that loses its store before it has met a member catches up without an operator', () => {

@@ -146,9 +146,17 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
   const endCatchUp = async (): Promise<void> => {
     if (!(await driver.flushed())) return;
     if (loss !== null) removeLoss(config.stateDir);
+    if (core.hasMemberList) await finishJoining();
+    else isJoinPending = true;
+    audit.publishRestore(getPublishedAuditEnd());
+  };
+  // Empty nodes catch up with each other before they have the member list. Their next start must still fetch it.
+  let isJoinPending = false;
+  const finishJoining = async (): Promise<void> => {
+    isJoinPending = false;
+    if (!(await driver.flushed())) return;
     await memberFile.save();
     await markJoined(config.stateDir);
-    audit.publishRestore(getPublishedAuditEnd());
   };
   const finishRecovery = async (): Promise<void> => {
     if (!(await driver.flushed())) return;
@@ -172,7 +180,11 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       emit,
       crash: (error) => crash(logger, error),
       lungs: p2p === null ? { http } : { http, p2p },
-      stepped: (seconds) => metrics.observeStep(seconds),
+      stepped: (seconds) => {
+        metrics.observeStep(seconds);
+        if (isJoinPending && core.hasMemberList)
+          finishJoining().catch((error: unknown) => crash(logger, error));
+      },
       onFlushed: (seconds) => {
         metrics.observeFlush(seconds);
         incidents.observeFlush(seconds);
@@ -180,7 +192,7 @@ function connect(state: OpenState, host: NodeHost, traces: Traces | null): Assem
       onDurable: (group) => changes.onDurable(group),
       failpoint,
       isWatched: (): boolean => changes.isWatched,
-      seeds: (): number => (core.initialSync === 'done' ? 0 : seeds()),
+      seeds: (): number => (core.initialSync === 'done' && core.hasMemberList ? 0 : seeds()),
     },
     options.driver,
   );

@@ -138,7 +138,8 @@ function createRecoveryChecks({ config, core, memberFile }: CheckedParts): reado
     const awaited = core.getRecoveryReport()?.awaited.slice(0, NAMED_MAX) ?? [];
     const members = awaited.length > 0 ? `these members: ${awaited.join(' ')}` : 'the other members';
     const remedy = `Start or reconnect ${members}. If they are gone for good: aethel member forget ID.`;
-    if (core.countsForQuorum) return `${remedy} Or admit this new node again while it runs.`;
+    if (core.countsForQuorum)
+      return `${remedy} Or admit this new node again while it runs. If it is the only member, admit a second one.`;
     return (
       `${remedy} To override this, create ${join(config.stateDir, ACCEPT_LOSS_FILE)} and restart. ` +
       'In both cases, confirmed writes and revocations may then be missing (docs/how-to/recover.md).'

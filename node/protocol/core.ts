@@ -194,6 +194,7 @@ export class Core implements ReadView {
 
   #start({ loss, isJoining, recovery = null, savedCertificates = [] }: Of<'start'>): void {
     this.#recovery.start(recovery, savedCertificates);
+    this.#recovery.checkForNewcomer(isJoining ?? false);
     this.#initialSync.start(loss, isJoining);
     this.#mode.start();
     this.#announced.root = this.#replica.root();

@@ -167,8 +167,9 @@ export class Api implements LatticeApi {
     const { core, identity, surroundings } = this.#modules;
     const { vector } = core.state;
     // Members admit each other with records, so the vector also remembers those that have left.
-    if (vector.authorCount > Number(vector.rangesOf(identity.id) > 0) || core.members().counted > 1)
-      return false;
+    const knowsOtherAuthors = vector.authorCount > Number(vector.rangesOf(identity.id) > 0);
+    // The operator is an author too, but this node's own admission says nothing about the other members.
+    if ((knowsOtherAuthors && core.hasMemberList) || core.members().counted > 1) return false;
     return surroundings.expectsOthers();
   }
 

@@ -249,6 +249,11 @@ export class Roster {
       step.emit({ type: 'member', peer: id, ...change, members: this.count });
   }
 
+  /** Enforces the operator's list if it was still held back as partial. A node calls this before it trusts peers. */
+  enforceList(): void {
+    if (this.#partialList !== null) this.#enforce(this.#partialList);
+  }
+
   /** @returns whether the input comes from an outsider, so that the other modules must not get it */
   rejects(input: Input): boolean {
     if (!('peer' in input) || input.type === 'twin' || !this.isOutsider(input.peer)) return false;
@@ -310,8 +315,11 @@ export class Roster {
 
   /** A list that changes while nobody is heard comes from the store, or from the operator. */
   #onOperatorList(list: ReadonlySet<NodeId>): void {
-    const { contact, isHeard } = this.#modules;
-    if (this.#outsiders.areNamed || ![...contact.ids()].some(isHeard)) this.#enforce(list);
+    const { self, contact, isHeard, hasMemberList } = this.#modules;
+    const hearsNobody = ![...contact.ids()].some(isHeard);
+    // Such a list would keep out every member from which a newcomer could fetch the rest.
+    const isOnlyOwnAdmission = !hasMemberList() && list.size === 1 && list.has(self);
+    if (this.#outsiders.areNamed || (hearsNobody && !isOnlyOwnAdmission)) this.#enforce(list);
     else this.#partialList = list;
   }
 

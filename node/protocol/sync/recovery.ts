@@ -36,6 +36,8 @@ export interface RecoveryModules extends CertificateFetcherModules {
     readonly removedCount: number;
     /** The member was revoked or forgotten, or has left. */
     isRemoved(id: NodeId): boolean;
+    /** Keeps out every node that is not on the operator's list, if the roster does not do so yet. */
+    enforceList(): void;
   };
   /** The other members that count for `w=` now. */
   readonly getCountingMembers: () => readonly NodeId[];
@@ -140,7 +142,11 @@ export class Recovery {
     if (plan !== null) this.#hasMemberList = plan.isMemberListCurrent && refused === 0;
   }
 
-  /** Call it once, when the roster has read the store. @param isJoining the node has never caught up */
+  /**
+   * Call it at the start, both before and after the roster has read the store.
+   *
+   * @param isJoining the node has never caught up
+   */
   checkForNewcomer(isJoining: boolean): void {
     const isNewcomer = isJoining || this.#modules.roster.isUnadmitted;
     // mutation point: newcomer-member-list
@@ -238,6 +244,7 @@ export class Recovery {
 
     sometimes(true, 'a node recovers the member list from its peers');
     this.#hasMemberList = true;
+    roster.enforceList();
   }
 
   #recoverRecords(plan: RecoveryPlan): void {
@@ -274,16 +281,32 @@ export class Recovery {
   }
 
   #getListRequirement(): Requirement {
-    if (this.#plan?.formerMembers.length === 0) return this.#estimateListRequirement();
+    const requirement =
+      this.#plan === null ? this.#getNewcomerRequirement() : this.#getLossRequirement(this.#plan);
 
-    const members = this.#getFormerMembers(this.#plan).filter((id) => this.#canContribute(id));
-    if (this.#plan !== null) return { members, needed: computeRecoveryQuorum(members.length) };
+    // A list that names no other member can come from any peer, so it is never enough for a node that knows of others.
+    const isUnconfirmable =
+      this.#hasOperator && requirement.members.length === 0 && this.#modules.step.seeds > 0;
+    return isUnconfirmable
+      ? { members: [], needed: Math.max(1, requirement.needed), isIncomplete: true }
+      : requirement;
+  }
 
-    // A list that names only this node has come from no member, and keeps nobody out while it is incomplete.
-    if (members.length === 0 && this.#modules.step.seeds > 0)
-      return { members, needed: 1, isIncomplete: true };
+  #getLossRequirement(plan: RecoveryPlan): Requirement {
+    if (plan.formerMembers.length === 0) return this.#estimateListRequirement();
 
+    const members = this.#getFormerMembers(plan).filter((id) => this.#canContribute(id));
+    return { members, needed: computeRecoveryQuorum(members.length) };
+  }
+
+  #getNewcomerRequirement(): Requirement {
+    const { step, roster } = this.#modules;
+    const members = this.#getFormerMembers(null).filter((id) => this.#canContribute(id));
     if (members.some((id) => this.#hasSuppliedCurrentList(id))) return { members, needed: 1 };
+
+    // A single peer may be a revoked member that presents only its own admission and that of this node.
+    if (members.length === 1 && step.seeds - roster.removedCount > 1)
+      return { members, needed: 2, isIncomplete: true };
 
     // A newcomer has forgotten nothing, so it only has to form a majority together with its sources.
     return { members, needed: Math.floor((members.length + 1) / 2) };
