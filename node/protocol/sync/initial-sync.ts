@@ -70,6 +70,8 @@ export class InitialSync {
   #aloneAt = 0;
   #isWaiting = true;
   #hasHeard = false;
+  /** The damaged store has own records that no member had before the loss. A member that has them proves nothing. */
+  #hasUnsharedRecords = false;
 
   constructor(modules: InitialSyncModules) {
     this.#modules = modules;
@@ -92,10 +94,11 @@ export class InitialSync {
   }
 
   start(loss: Loss | null, isJoining = false): void {
-    const { step, members, replica } = this.#modules;
+    const { self, step, members, replica } = this.#modules;
     // A node that was still joining may have met no member yet. Then only signed records can show who knew the node.
     const hasMetNobody = isJoining && loss?.members?.length === 0;
     this.#loss = hasMetNobody ? { ...loss, members: null } : loss;
+    this.#hasUnsharedRecords = hasMetNobody && replica.vector.last(self) > 0;
     this.#start = {
       at: step.now,
       wallMs: step.wallMs,
@@ -184,7 +187,8 @@ export class InitialSync {
    */
   #showsOurPast(fetched: VersionVector, { atMs }: Loss): boolean {
     const { self, admissions, replica } = this.#modules;
-    if (replica.vector.last(self) > 0 && fetched.last(self) > 0) return true;
+    const sharesOwnRecords = replica.vector.last(self) > 0 && fetched.last(self) > 0;
+    if (sharesOwnRecords && !this.#hasUnsharedRecords) return true;
     return admissions().some(({ dot, stamp }) => stamp.wallMs < atMs && fetched.has(dot));
   }
 
