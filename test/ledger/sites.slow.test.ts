@@ -148,8 +148,8 @@ it.each([45_000, -25_000])(
   async (errorMs) => {
     const rent = transferAt(north, 1, 40_000);
     const paid = await pay(north, rent);
-    const shift = `data:text/javascript,const { now } = Date; Date.now = () => now() + ${errorMs};`;
-    const wrong = new LedgerProcess({ ...north2.options, args: ['--import', shift, ...north2.options.args] });
+    const wrong = new LedgerProcess(north2.options);
+    await wrong.shiftClock(errorMs);
     await north2.kill();
     await wrong.start();
     try {

@@ -25,6 +25,8 @@ describe('the log of commits of a lone node', () => {
       writeFileSync(join(stateDir, 'accept-loss'), '');
     });
     await write('c');
+    // The audit of the accepted loss adds a second commit, which may follow the write.
+    await until(async () => ((await log()).size === 2 ? true : null), nodes, BUDGET_MS);
     const next = await log();
     expect(judgeCheckpoints([old, next], [], null)).toEqual({
       ok: false,
