@@ -52,6 +52,8 @@ try {
   await checkPreconditions();
   await release();
 } catch (error) {
+  // Ctrl-C also ends the child processes, and their failure can arrive before this process has handled the signal.
+  await setImmediate();
   console.error(signal.aborted ? 'Interrupted. No file was written.' : errorMessage(error));
   process.exitCode = signal.aborted ? exitCode() : 1;
 }
