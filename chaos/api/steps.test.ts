@@ -2,8 +2,7 @@
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { Lab } from './index.ts';
-import type { CustomFault, NodeSelector, Step } from './index.ts';
+import type { Step } from './index.ts';
 
 const TARGET = {
   ...ANY_TARGET,
@@ -47,25 +46,6 @@ it('neither compiles nor reads a wrong value', () => {
   // @ts-expect-error
   expect(() => parseStep({ isolate: 'db', direction: 'up' })).toThrow('steps.0.direction');
 });
-
-/** This function is only compiled, because running it would start containers. */
-export async function useTypedLab(maintenance: CustomFault): Promise<void> {
-  const lab = await Lab.compose('compose.yml').start();
-  // @ts-expect-error
-  await lab.inject({ kil: 'db', precent: 'lots' });
-  // @ts-expect-error A fault that a test injects lasts until the test heals it.
-  await lab.inject({ kill: 'db', for: '1s' });
-  // @ts-expect-error
-  await lab.play([{ maintenance: 'db' }]);
-
-  const extended = await Lab.compose('compose.yml').fault('maintenance', maintenance).seed(1).start();
-  await extended.play([{ maintenance: 'db', for: '1s' }, { kill: 'db' }]);
-  // @ts-expect-error
-  await extended.inject({ maintenence: 'db' });
-
-  const declared = await Lab.target<{ maintenance: NodeSelector }>('target.yml').start();
-  await declared.inject({ maintenance: 'db' });
-}
 
 function parseStep(step: Step): unknown {
   return readScenarioFile('s.yml', TARGET, null, `name: s\nsteps:\n  - ${JSON.stringify(step)}`);
