@@ -1,9 +1,10 @@
 /**
  * A stand-in for a Windows machine: a clean clone and Node 20 for Windows, under Wine. It runs the real cmd syntax,
  * paths, file attributes and Node binaries of Windows. It proves nothing about storage, because LMDB is patched.
+ * Nor does it test the junctions with which npm links the workspaces on Windows (workspace-links.cjs).
  */
 import { execFile, execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { open } from 'lmdb';
@@ -44,6 +45,10 @@ export class WindowsMachine {
       env: { ...env, ...readRegistrySettings() },
     });
     await patchLmdbForWine(path.join(cwd, 'node_modules'));
+    copyFileSync(
+      path.join(import.meta.dirname, 'workspace-links.cjs'),
+      path.join(home, 'workspace-links.cjs'),
+    );
     return new WindowsMachine(wineRoot, home);
   }
 
@@ -52,6 +57,7 @@ export class WindowsMachine {
     const batch = [
       '@echo off',
       String.raw`set PATH=Z:\mnt\nodejs\bin;%PATH%`,
+      'set NODE_OPTIONS=--require Z:/mnt/workspace-links.cjs',
       `cd /d "${path.win32.join('Z:/mnt', CLONE_NAME)}"`,
       String.raw`call ${command} <NUL >Z:\mnt\output.txt 2>&1`,
       'exit /b %errorlevel%',
