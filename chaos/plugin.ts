@@ -39,14 +39,7 @@ export { checkersOf } from './core/run/judgement.ts';
 
 // Scenarios: which fault hits which nodes, and when. The nemesis plays them.
 export { Nemesis } from './core/nemesis/nemesis.ts';
-export {
-  endOf,
-  specsOf,
-  type ActionStep,
-  type Chapter,
-  type Schedule,
-  type Step,
-} from './core/nemesis/schedule.ts';
+export { endOf, type ActionStep, type Chapter, type Schedule, type Step } from './core/nemesis/schedule.ts';
 export { readScenarioFile, scenarioOf } from './core/scenario/file.ts';
 export type { Scenario } from './core/scenario/scenario.ts';
 export { scheduled, type PlanContext, type Planned, type StepBody } from './core/scenario/scheduled.ts';
@@ -54,7 +47,7 @@ export type { TargetSchema } from './core/scenario/target-schema.ts';
 export { drawFaults } from './faults/draw.ts';
 
 // Faults: each is written once against capabilities, and proves that it took effect.
-export { injectorOf, preparationFor } from './core/fault-kind.ts';
+export { injectorOf, findFaultsNeeding } from './core/fault-kind.ts';
 export type { FaultFacts, FaultKind, Injector } from './core/fault-kind.ts';
 export { Effect, NODES_MAX, coversPort, namedBy, nodes } from './core/fault-spec.ts';
 export type { FaultSpec, NodesSpec, OnPorts, SpecOf } from './core/fault-spec.ts';
@@ -72,7 +65,7 @@ export { ANSWER_LIMIT_MS, BackendUnavailableError, HOG_SECONDS_MAX, NodeStartErr
 export { endOfLog } from './core/cluster.ts';
 export type { Answer, Backend, Capability, CloseReport, Cluster, ClusterNode } from './core/cluster.ts';
 export type { ClusterOptions, CutSpec, Death, DelaySpec, Endpoint, FreezeHow, Hogs } from './core/cluster.ts';
-export type { LabBackend, Network, NodeClock, NodeDisk, NodeState, Preparation } from './core/cluster.ts';
+export type { LabBackend, Network, NodeClock, NodeDisk, NodeState } from './core/cluster.ts';
 export type { ProcessStatus, StateChange, StateChecksums, StopReport } from './core/cluster.ts';
 
 // Parts for a cluster of containers.

@@ -3,7 +3,7 @@ import { CHECKOUT, nodeImageOf } from './cluster/containers/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
 import { PROMISES } from './promises.ts';
-import { checkersOf, describeEnvironment, specsOf } from 'aethel-chaos/plugin';
+import { checkersOf, describeEnvironment } from 'aethel-chaos/plugin';
 import type { Target } from 'aethel-chaos/plugin';
 import { budgets, STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
 import { LATTICE_SCHEMA, workloadsOf } from './schema.ts';
@@ -47,8 +47,8 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     builderImports: { lattice: 'aethel-gate' },
     translations: TRANSLATIONS,
     parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
-    open: async ({ backend, nodes, schedule, ...options }) => {
-      const prepare = latticePreparationFor(specsOf(schedule));
+    open: async ({ backend, nodes, schedule, preparation, ...options }) => {
+      const prepare = latticePreparationFor(preparation.faults);
       const count = LATTICE_SCHEMA.layout(nodes).nodes.length;
       const { seed } = schedule;
       const { setup, limits } = Settings.parse(schedule.settings);

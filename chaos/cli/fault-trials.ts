@@ -49,12 +49,12 @@ export async function tryFaults(
   signal: AbortSignal,
 ): Promise<void> {
   const description = await readDescription(COMPOSE_FILE, JSON.stringify(TARGET));
-  const specs = examplesOf(BUILT_IN_FAULTS, LAYOUT).map(({ spec }) => spec);
+  const faults = examplesOf(BUILT_IN_FAULTS, LAYOUT).map(({ spec }) => spec);
   const createCluster = (): TargetCluster =>
     new TargetCluster(engine, description, {
       runId: newRunId(),
       variables: {},
-      specs,
+      preparation: { faults },
       signal,
       progress: () => {},
     });

@@ -11,15 +11,14 @@ import type { NetworkHooks } from '../backends/docker/network/network.ts';
 import { standingProxies } from '../backends/docker/network/proxied.ts';
 import type { StableEndpoint } from '../backends/docker/network/proxied.ts';
 import { TcpProxy } from '../backends/proxy/proxy.ts';
-import { preparationFor } from '../core/fault-kind.ts';
-import type { FaultSpec } from '../core/fault-spec.ts';
+import { findFaultsNeeding } from '../core/fault-kind.ts';
 import { isTcp } from '../core/util/port.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { lacksInContainer, lacksInProject } from './abilities.ts';
 import type { Lacks } from './abilities.ts';
 import { withDisks, withVolumes } from './disks.ts';
 import { endOfLog } from '../core/cluster.ts';
-import type { Capability, CloseReport, Death } from '../core/cluster.ts';
+import type { Capability, CloseReport, Death, Preparation } from '../core/cluster.ts';
 import { FaultError } from '../core/fault.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { allOrFirstError } from '../core/util/settle.ts';
@@ -43,8 +42,7 @@ export interface TargetClusterOptions {
   readonly variables: Variables;
   readonly signal: AbortSignal;
   readonly progress: (line: string) => void;
-  /** The faults that are planned. Some need disks, clocks or proxies from the start. */
-  readonly specs: readonly FaultSpec[];
+  readonly preparation: Preparation;
   /** Gets the project's settings before anything is built or started. */
   readonly onProject?: (project: Project) => void;
   readonly died?: (death: Death) => void;
@@ -137,8 +135,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   }
 
   async #start(): Promise<void> {
-    const { specs, signal, progress } = this.#options;
-    const hasDisks = preparationFor(BUILT_IN_FAULTS, specs).disks !== undefined;
+    const { preparation, signal, progress } = this.#options;
+    const hasDisks = findFaultsNeeding('disk', BUILT_IN_FAULTS, preparation.faults).length > 0;
     const env = await this.#environment();
     const project = await readProject(this.target, this.project, { env, signal });
     this.#options.onProject?.(project);
@@ -286,7 +284,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
 
   /** The services that planned faults of this kind name. A fault of the leader may hit any of its replicas. */
   #victimsOf(kind: string): readonly string[] {
-    const named = this.#options.specs.flatMap((spec) => (spec.kind === kind ? (spec.nodes ?? []) : []));
+    const { faults } = this.#options.preparation;
+    const named = faults.flatMap((spec) => (spec.kind === kind ? (spec.nodes ?? []) : []));
     return Object.keys(this.target.services).filter((service) =>
       nodeNamesOf(service, this.target).some((node) => named.includes(node)),
     );
@@ -296,8 +295,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   #proxied(): readonly string[] {
     const { target } = this;
     const dialled = dependenciesOf({ ...target, project: this.#project }).map(([, to]) => to);
+    const { faults, hasAllProxies = false } = this.#options.preparation;
     const isMeant = ([name, service]: [string, Description['services'][string]]): boolean =>
-      this.#options.specs.some(({ kind }) => kind === 'latency') ||
+      hasAllProxies ||
+      findFaultsNeeding('delay', BUILT_IN_FAULTS, faults).length > 0 ||
       this.#victimsOf('link').includes(name) ||
       (target.isOpenEnded === true && (dialled.includes(name) || !servesClients(service, target)));
     const listening = Object.entries(target.services).filter(([, { ports }]) =>

@@ -65,7 +65,7 @@ export async function observe(
   const cluster = new TargetCluster(
     engine,
     { ...target, services },
-    { ...options, runId: newRunId(), variables: target.variables, specs: [] },
+    { ...options, runId: newRunId(), variables: target.variables, preparation: { faults: [] } },
   );
   try {
     await cluster.open();

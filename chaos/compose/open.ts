@@ -5,7 +5,6 @@ import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { ensureFaultsImage } from '../backends/docker/image.ts';
 import { REDACTED } from '../core/util/secrets.ts';
-import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Opened, OpenOptions, Target } from '../core/target.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import { claimsOf } from '../core/scenario/file.ts';
@@ -60,7 +59,7 @@ function lineIn(file = ''): string {
 }
 
 async function open(description: Description, options: OpenOptions): Promise<Opened> {
-  const { runId, schedule, secrets, signal, progress } = options;
+  const { runId, preparation, secrets, signal, progress } = options;
   const variables = variablesOf(description, options);
   secrets.learn([description, variables], (text) => fill(text, variables));
   const engine = await connectEngine();
@@ -68,7 +67,7 @@ async function open(description: Description, options: OpenOptions): Promise<Ope
   const cluster = new TargetCluster(engine, description, {
     runId,
     variables,
-    specs: specsOf(schedule),
+    preparation,
     signal,
     progress,
     died: options.died,

@@ -3,6 +3,7 @@ import { BadFileError } from '../core/util/files.ts';
 import type { GateEntry } from '../core/target.ts';
 import { drawFaults } from '../faults/draw.ts';
 import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import type { ScenarioSource } from '../core/scenario/file.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { scheduled } from '../core/scenario/scheduled.ts';
 import { schemaOf, whyNotClaimable } from './schema.ts';
@@ -13,7 +14,7 @@ export function readScenario(
   file: string,
   description: Description,
   entry: Partial<Entry> = {},
-  source?: string,
+  source?: ScenarioSource,
 ): Scenario {
   const schema = schemaOf(description);
   const read = readScenarioFile(file, schema, entry.nodes ?? null, source);

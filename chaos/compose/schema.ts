@@ -1,5 +1,5 @@
 /** What a target file adds to the scenario format: its services, its claims and its variables. */
-import { preparationFor } from '../core/fault-kind.ts';
+import { findFaultsNeeding } from '../core/fault-kind.ts';
 import { OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
 import { namedBy } from '../core/fault-spec.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
@@ -47,7 +47,7 @@ export function schemaOf(description: Description, stableMs?: number): TargetSch
     },
     problemOf: (steps) => {
       const [specs, networks] = [specsOf({ steps }), networksOf(description)];
-      if (!hasDisk && preparationFor(BUILT_IN_FAULTS, specs).disks !== undefined)
+      if (!hasDisk && findFaultsNeeding('disk', BUILT_IN_FAULTS, specs).length > 0)
         return `no service of ${name} names its disk`;
       const [reason] = specs.flatMap(
         (spec) => whyNotOnNetworks(spec, networks) ?? whyLacking(spec, description) ?? [],

@@ -243,15 +243,12 @@ export interface Death {
   readonly isExcused?: true;
 }
 
-/** What must be there before the nodes start, because a fault needs it. `preparationFor` derives it. */
+/** What a cluster must be ready for. Disks, clocks and proxies cannot be added to nodes that run already. */
 export interface Preparation {
-  /** every node runs on a clock of its own, which can be set */
-  readonly clocks?: boolean;
-  /**
-   * The nodes' state lies on disks that can be full or lose power; do not measure the cost of a flush there.
-   * `nodesMin`: the fewest nodes that one such fault hits. Default: no disks.
-   */
-  readonly disks?: { readonly nodesMin: number };
+  /** The faults that the run may inject. */
+  readonly faults: readonly FaultSpec[];
+  /** Whether all TCP traffic between nodes passes through proxies, also if no fault needs that. Default: false. */
+  readonly hasAllProxies?: boolean;
 }
 
 export interface ClusterOptions {

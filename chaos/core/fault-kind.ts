@@ -3,7 +3,7 @@
  * validation, the preparation of the cluster, the doctor and docs/reference/faults.md all come from that list.
  */
 import { z } from 'zod';
-import type { Capability, Cluster, Preparation } from './cluster.ts';
+import type { Capability, Cluster } from './cluster.ts';
 import { NETWORK_CAPABILITIES } from './cluster.ts';
 import { Effect, FaultSpec, namedBy, nodes } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
@@ -108,15 +108,13 @@ export function fieldsOf(kind: FaultKind): z.ZodRawShape {
   return kind.fields ?? { nodes };
 }
 
-/** The preparation that a cluster needs to support these faults. */
-export function preparationFor(kinds: readonly FaultKind[], specs: readonly FaultSpec[]): Preparation {
-  const needing = (capability: Capability): readonly FaultSpec[] =>
-    specs.filter(({ kind }) => kinds.findLast(({ name }) => name === kind)?.needs === capability);
-  const onDisks = needing('disk').map((spec) => namedBy(spec).length);
-  return {
-    clocks: needing('clock').length > 0,
-    ...(onDisks.length > 0 && { disks: { nodesMin: Math.min(...onDisks) } }),
-  };
+/** Returns the faults whose kind needs this capability. */
+export function findFaultsNeeding(
+  capability: Capability,
+  kinds: readonly FaultKind[],
+  specs: readonly FaultSpec[],
+): readonly FaultSpec[] {
+  return specs.filter(({ kind }) => kinds.findLast(({ name }) => name === kind)?.needs === capability);
 }
 
 /** The examples of all kinds, by a name such as `restart: killed`. */

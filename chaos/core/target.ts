@@ -1,9 +1,10 @@
 /** A target is a system that the lab can break. A target file describes one, and a plug-in implements one. */
-import type { Cluster, ClusterOptions, LabBackend } from './cluster.ts';
+import type { Cluster, ClusterOptions, LabBackend, Preparation } from './cluster.ts';
 import type { Op } from './history/op.ts';
 import type { Secrets } from './util/secrets.ts';
 import type { Environment, TargetTexts } from './run/results.ts';
 import type { Schedule } from './nemesis/schedule.ts';
+import type { ScenarioSource } from './scenario/file.ts';
 import type { Scenario } from './scenario/scenario.ts';
 import type { TargetSchema } from './scenario/target-schema.ts';
 
@@ -43,8 +44,8 @@ export interface Target extends TargetSchema, TargetTexts {
   readonly stated?: readonly string[];
   /** a command of the user's is among its workloads, and may run the tests that the lab writes */
   readonly hasCommand?: boolean;
-  /** A scenario from the text of a file. @param about `file`: its name in messages. @throws BadFileError */
-  parse(source: string, about: { readonly file: string; readonly nodes: number | null }): Scenario;
+  /** Reads a scenario. @param about `file` names the source in messages. @throws BadFileError */
+  parse(source: ScenarioSource, about: { readonly file: string; readonly nodes: number | null }): Scenario;
   /** Cleans up if it fails. @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
   open(options: OpenOptions): Promise<Opened>;
   /** Where it runs. Never throws: `engine` is null if none answers. @param images those that the nodes run */
@@ -88,8 +89,10 @@ export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, Required<Pic
   readonly backend: LabBackend;
   /** how many serve clients; null: the target's default */
   readonly nodes: number | null;
-  /** The cluster is prepared for all its faults. Those that it then cannot support may still be replaced. */
+  /** The plan of the run. A random scenario may still replace the faults that the cluster does not support. */
   readonly schedule: Schedule;
+  /** It has all faults of the schedule, and those that the caller of the run may inject. */
+  readonly preparation: Preparation;
   /** learns what the files of the run must not show */
   readonly secrets: Secrets;
   /** for the nodes of a cluster that did not start */

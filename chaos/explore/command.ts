@@ -21,7 +21,7 @@ import { choicesOf, inWords, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.t
 import type { Drawn, KindName } from './draw.ts';
 import { Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
-import { framed, scenarioText, writeFailure } from './written.ts';
+import { createEmptyScenario, toScenarioFields, writeFailure } from './written.ts';
 import type { Frame, Subject } from './written.ts';
 import { LAB, FAULT } from '../core/history/events.ts';
 
@@ -61,7 +61,7 @@ export async function explore(
   const { nodes, seed, signal, progress } = options;
   const { frame, checkers } = frameOf(target, options);
   const parse = (steps: readonly Drawn[], own: number): Scenario =>
-    target.parse(scenarioText('explored', scriptOf(steps, own), frame), { file: 'explore', nodes });
+    target.parse(toScenarioFields('explored', scriptOf(steps, own), frame), { file: 'explore', nodes });
   const choices = choicesOf(target.layout(nodes), options.kinds ?? (Object.keys(KINDS) as KindName[])).filter(
     (choice) => fits(() => parse([{ ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 }], 0)),
   );
@@ -69,14 +69,15 @@ export async function explore(
   const resultsIn = path.join(options.resultsIn, `explore-${newRunId()}`);
   const startedAt = performance.now();
   progress(`seed ${seed}; ${choices.length} combinations of a fault and its victims`);
+  const categories = new CheckerCategories(checkers);
   const search = new Search({
     ...options,
     choices,
-    categories: new CheckerCategories(checkers),
+    categories,
     ports: target.peerPorts ?? [],
     now: () => performance.now() - startedAt,
     attempt: (steps, own) =>
-      attempt(steps, { ...options, target, resultsIn, seed: own, scenario: parse(steps, own) }),
+      attempt(steps, categories, { ...options, target, resultsIn, seed: own, scenario: parse(steps, own) }),
   });
   await search.run().catch((error: unknown) => {
     if (!signal.aborted) throw error;
@@ -119,7 +120,7 @@ function frameOf(
   target: Target,
   { variables, nodes }: Options,
 ): { frame: Frame; checkers: readonly Checker[] } {
-  const parse = (fields: Frame): Scenario => framed(target, fields, { file: '--var', nodes });
+  const parse = (fields: Frame): Scenario => createEmptyScenario(target, fields, { file: '--var', nodes });
   const { claims } = parse({});
   const frame = {
     ...(Object.keys(variables).length > 0 && { variables }),
@@ -146,6 +147,7 @@ function fits(parse: () => Scenario): boolean {
 /** Step i of the schedule is the drawn step i. */
 async function attempt(
   steps: readonly Drawn[],
+  categories: CheckerCategories,
   options: Omit<RunOptions, 'rounds' | 'durationMs'>,
 ): Promise<Attempt> {
   const unsupported = new Set<number>();
@@ -173,7 +175,6 @@ async function attempt(
     if (FAULT.is(op) && op.value.phase === 'unproven') proven.delete(op.value.id);
   }
   const failed = results.verdict === 'fail' ? failedIn(results) : [];
-  const categories = new CheckerCategories(checkersOf(options.target, options.scenario));
   return {
     ...results,
     failed: failed.toSorted(categories.compare),

@@ -8,7 +8,7 @@ import { choicesOf, drawRun, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.t
 import type { Drawn, KindName } from './draw.ts';
 import { Search } from './search.ts';
 import type { Attempt } from './search.ts';
-import { scenarioText } from './written.ts';
+import { formatScenario } from './written.ts';
 
 const CHOICES = choicesOf(LATTICE.layout(5), Object.keys(KINDS) as KindName[]);
 const FAILED = { verdict: 'fail', failed: ['no-lost-writes'] } as const;
@@ -51,7 +51,7 @@ describe('the search', () => {
 
   it('writes scenarios whose steps are the drawn ones, in their order', async () => {
     for (const steps of (await searched(() => ({}), 12)).played) {
-      const scenario = LATTICE.parse(scenarioText('one', scriptOf(steps, 1), {}), {
+      const scenario = LATTICE.parse(formatScenario('one', scriptOf(steps, 1), {}), {
         file: 'one.yml',
         nodes: 5,
       });

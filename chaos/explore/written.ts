@@ -37,19 +37,25 @@ export interface Subject {
   readonly builderImports?: Target['builderImports'] | undefined;
 }
 
-export function scenarioText(name: string, { steps, words, seed }: Script, frame: Frame): string {
+/** Returns the fields of a scenario file with these steps. */
+export function toScenarioFields(name: string, { steps, words, seed }: Script, frame: Frame) {
   const hypothesis = `The claims hold under: ${words.slice(0, 900)}.`;
-  const document = new Document(
-    { name, hypothesis, seed, ...frame, steps },
-    { aliasDuplicateObjects: false },
-  );
+  return { name, hypothesis, seed, ...frame, steps };
+}
+
+export function formatScenario(name: string, script: Script, frame: Frame): string {
+  const document = new Document(toScenarioFields(name, script, frame), { aliasDuplicateObjects: false });
   visit(document, { Seq: (_, list) => list.items.forEach((item) => isMap(item) && (item.flow = true)) });
   return document.toString({ lineWidth: 120 });
 }
 
-/** A scenario of the target with these fields, for its claims and checkers. @throws BadFileError */
-export function framed(target: Target, frame: Frame, about: Parameters<Target['parse']>[1]): Scenario {
-  return target.parse(JSON.stringify({ name: 'any', steps: [{ kill: 'one' }], ...frame }), about);
+/** Returns a scenario without steps, which has the claims of the target with this frame. @throws BadFileError */
+export function createEmptyScenario(
+  target: Target,
+  frame: Frame,
+  about: Parameters<Target['parse']>[1],
+): Scenario {
+  return target.parse({ name: 'empty', steps: [], ...frame }, about);
 }
 
 /** @param out a directory. @returns the files that it has written there */
@@ -69,7 +75,7 @@ export function writeFailure(
   const ending = existsSync('tsconfig.json') ? 'ts' : isModule ? 'cjs' : 'js';
   const [scenario, test] = [path.join(out, `${stem}.yml`), path.join(out, `${stem}.test.${ending}`)];
   mkdirSync(out, { recursive: true });
-  writeFileSync(scenario, scenarioText(stem, found, frame));
+  writeFileSync(scenario, formatScenario(stem, found, frame));
   if (builder !== null) writeFileSync(test, testText(found, frame, { ...subject, builder }, ending === 'ts'));
   return { scenario, test: builder && test };
 }
@@ -86,21 +92,17 @@ function testText(
   isTypeScript: boolean,
 ): string {
   const { checker: claim, steps, words, seed, repeated } = found;
-  const onDisks = steps.filter((step) => 'power-loss' in step);
   const calls = [
     ...(frame.variables === undefined ? [] : [`variables(${code(frame.variables)})`]),
     ...(frame.claims === undefined ? [] : [`claims(${code(frame.claims)})`]),
-    ...onDisks.map((step) => `prepareFor(${code({ 'power-loss': step['power-loss'] })})`),
-    ...steps.flatMap(({ link }) =>
-      link === undefined ? [] : `prepareFor(${code({ link, reset: true })}) // puts a proxy in front of it`,
-    ),
+    'prepareFor(...steps)',
     `seed(${seed})`,
     'start()',
   ];
   const importOf = (name: string, from: string): string =>
     isTypeScript ? `import { ${name} } from '${from}';` : `const { ${name} } = require('${from}');`;
   const imports = [
-    importOf('Lab', 'aethel-chaos'),
+    importOf(isTypeScript ? 'Lab, type Step' : 'Lab', 'aethel-chaos'),
     ...Object.entries(builderImports).map(([name, from]) => importOf(name, from)),
     isTypeScript ? "import 'aethel-chaos/jest';" : "require('aethel-chaos/jest');",
   ];
@@ -109,11 +111,12 @@ function testText(
 ${imports.join('\n')}
 
 ${hasCommand === true ? skipping : 'test'}(${code(`${claim} holds under: ${words}`)}, async () => {
-  const lab = await ${builder}
-${[...new Set(calls)].map((call) => `    .${call}`).join('\n')};
-  await lab.play([
+  const steps${isTypeScript ? ': Step[]' : ''} = [
 ${steps.map((step) => `    ${code(step)},`).join('\n')}
-  ]);
+  ];
+  const lab = await ${builder}
+${calls.map((call) => `    .${call}`).join('\n')};
+  await lab.play(steps);
   await expect(lab).toHold(${code(claim)});
 }, 600_000);
 `;

@@ -15,6 +15,7 @@ import { namedBy } from '../core/fault-spec.ts';
 import { poll } from '../core/util/poll.ts';
 import type { Clients } from '../core/workload.ts';
 import type { Lab } from '../core/lab.ts';
+import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Schedule } from '../core/nemesis/schedule.ts';
 import type { ActiveFault, Nemesis } from '../core/nemesis/nemesis.ts';
 import { play } from '../core/nemesis/play.ts';
@@ -209,11 +210,8 @@ export class Session implements Commands {
     const fixed = { target, nodes, seed, rounds: 1, durationMs: null };
     const parse = (steps: readonly UncheckedStep[]): RunOptions['scenario'] =>
       target.parse(
-        JSON.stringify({ name: 'test', hypothesis: 'A test chose the steps.', steps, claims, variables }),
-        {
-          file: 'Lab',
-          nodes,
-        },
+        { name: 'test', hypothesis: 'A test chose the steps.', steps, claims, variables },
+        { file: 'Lab', nodes },
       );
     const calmed = (step: UncheckedStep): UncheckedStep =>
       isShared && !('at' in step) ? { after: SHARED_CALM_MS, ...step } : step;
@@ -229,11 +227,11 @@ export class Session implements Commands {
             spec: parseSpec(target.faults, step),
           }))
         : scheduleOf({ ...fixed, scenario: parse(steps.map(calmed)) }).steps;
-    const base = parse([{ kill: 'one' }]);
     const prepared = prepareFor.flatMap((step) => plan([step]));
     const options: RunOptions = {
       ...fixed,
-      scenario: { ...base, schedule: (options) => ({ ...base.schedule(options), steps: prepared }) },
+      scenario: parse([]),
+      preparation: { faults: specsOf({ steps: prepared }) },
       backend,
       resultsIn: path.resolve(resultsIn),
       signal,
@@ -274,6 +272,7 @@ export class Session implements Commands {
   #plan(given: readonly UncheckedStep[]): Schedule['steps'] {
     if (this.#isFinishing)
       throw new TypeError('the lab has finished; inject faults before you check a claim');
+    if (given.length === 0) throw new TypeError('play needs at least one step');
     return this.#parts.plan(given).map((step) => ({ ...step, id: this.#ids++ }));
   }
 

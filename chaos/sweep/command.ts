@@ -5,12 +5,14 @@ import { crc32 } from 'node:zlib';
 import type { SweepChoices, Swept } from '../api/types.ts';
 import { budgetOf } from '../core/history/properties.ts';
 import { NotSteadyError } from '../core/lab.ts';
+import { checkersOf } from '../core/run/judgement.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
 import type { Target } from '../core/target.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { UsageError } from '../core/util/usage-error.ts';
-import { code, framed, writeFailure } from '../explore/written.ts';
+import { CheckerCategories } from '../explore/checker-categories.ts';
+import { code, createEmptyScenario, writeFailure } from '../explore/written.ts';
 import type { FileStep, Frame } from '../explore/written.ts';
 import { linesOf, renderMap } from './map.ts';
 import { Player } from './player.ts';
@@ -49,8 +51,10 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
   const earlier = resume === undefined ? null : readState(resume, name);
   const budgetMs =
     options.duration === undefined ? Infinity : Number(options.duration) || Duration.parse(options.duration);
+  const emptyScenario = createEmptyScenario(target, frameOf(target, options, 0), { file: 'sweep', nodes });
+  const categories = new CheckerCategories(checkersOf(target, emptyScenario));
   const directory = resume ?? makeRunDirectory(options.resultsIn, `sweep-${newRunId()}`);
-  const player = new Player(target, { ...options, resultsIn: directory });
+  const player = new Player(target, { ...options, categories, resultsIn: directory });
   const startedAt = performance.now();
   const now = (): number => performance.now() - startedAt;
   const state: State = earlier ?? {
@@ -63,8 +67,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     findings: [],
     notes: [],
   };
-  const latencyMs =
-    budgetOf(framed(target, options.frame ?? {}, { file: 'sweep', nodes }).claims, 'latency') ?? 0;
+  const latencyMs = budgetOf(emptyScenario.claims, 'latency') ?? 0;
   const stepsOf = (trials: readonly Trial[]): readonly FileStep[] =>
     trials.map((trial) => stepOf(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0, latencyMs));
   const inherited = Object.keys(state.outcomes).length;
@@ -78,7 +81,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     running = new Sweep(state, {
       isOwn: (trial) =>
         (only?.includes(trial.point.kind) ?? true) && crc32(keyOf(trial)) % count === index - 1,
-      categories: player.getCategories(frame),
+      categories,
       repeats: options.repeats ?? 5,
       failFast: options.failFast ?? false,
       budgetMs,
@@ -167,7 +170,7 @@ export function frameOf(
   { nodes, frame = {} }: Pick<SweepOptions, 'nodes' | 'frame'>,
   slowestMs: number | null,
 ): Frame {
-  const { claims } = framed(target, frame, { file: 'sweep', nodes });
+  const { claims } = createEmptyScenario(target, frame, { file: 'sweep', nodes });
   const except = Object.fromEntries(Object.entries(EXCEPT).filter(([claim]) => claim in claims));
   if (slowestMs === null) return { ...frame, except };
   const stated = [...(target.stated ?? []), ...Object.keys(frame.claims ?? {})];

@@ -8,7 +8,6 @@ import type { ConditionOf } from '../core/link.ts';
 import { play } from '../core/nemesis/play.ts';
 import type { Step } from '../core/nemesis/schedule.ts';
 import { kindOf } from '../core/run/diagnosis.ts';
-import { checkersOf } from '../core/run/judgement.ts';
 import type { Results, Run } from '../core/run/results.ts';
 import { FILES } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
@@ -20,8 +19,8 @@ import { errorMessage } from '../core/util/error-message.ts';
 import { Duration } from '../core/util/files.ts';
 import { poll } from '../core/util/poll.ts';
 import { REDACTED } from '../core/util/secrets.ts';
-import { CheckerCategories } from '../explore/checker-categories.ts';
-import { framed, scenarioText } from '../explore/written.ts';
+import { toScenarioFields } from '../explore/written.ts';
+import type { CheckerCategories } from '../explore/checker-categories.ts';
 import type { FileStep, Frame } from '../explore/written.ts';
 import { runAndReport } from '../report/write.ts';
 import { OF_DATA } from '../workloads/adapter/index.ts';
@@ -50,16 +49,12 @@ const OF_THE_END = new Set([
 
 export class Player {
   readonly #target: Target;
-  readonly #options: PlayerOptions;
+  readonly #options: PlayerOptions & { readonly categories: CheckerCategories };
   readonly #shared = new SharedCluster(['pass', 'inconclusive']);
   #runs = 0;
 
-  constructor(target: Target, options: PlayerOptions) {
-    // With a latency among its faults, a project gets all its proxies from the start.
-    const slow: Step = { id: 0, do: 'fault', at: 0, holdMs: 0, spec: { kind: 'latency' } };
-    const open: Target['open'] = (given) =>
-      target.open({ ...given, schedule: { ...given.schedule, steps: [slow] } });
-    this.#target = { ...target, open };
+  constructor(target: Target, options: PlayerOptions & { readonly categories: CheckerCategories }) {
+    this.#target = target;
     this.#options = options;
   }
 
@@ -68,17 +63,12 @@ export class Player {
     return this.#shared.close();
   }
 
-  getCategories(frame: Frame): CheckerCategories {
-    const scenario = framed(this.#target, frame, { file: 'sweep', nodes: this.#options.nodes });
-    return new CheckerCategories(checkersOf(this.#target, scenario));
-  }
-
   /** Watches a clean run, and then one in which all connections begin anew. @throws NotSteadyError */
   async record(frame: Frame, seed: number): Promise<Pick<State, 'points' | 'slowestMs' | 'notes'>> {
     const layout = this.#target.layout(this.#options.nodes);
     const [heard, onFiles, notes] = [[] as Heard[], [] as Point[], [] as string[]];
     let [slowestMs, isCustomOnly] = [0, false];
-    const clean = await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => {
+    const clean = await this.#run([], frame, seed, async ({ lab }) => {
       this.#options.progress('recording a clean run');
       ({ slowestMs, isCustomOnly } = await listen(lab, heard, false));
       const trace = async ({ victim }: Point): Promise<readonly Point[]> => {
@@ -106,7 +96,7 @@ export class Player {
     if (isCustomOnly && heard.every(({ from }) => layout.nodes.includes(from)))
       notes.push('the lab has heard no message of the workload; check that it uses this copy of the project');
     // If this breaks the project, so will the trials of its handshakes.
-    await this.#run([{ kill: 'one' }], frame, seed, async ({ lab }) => void (await listen(lab, heard, true)));
+    await this.#run([], frame, seed, async ({ lab }) => void (await listen(lab, heard, true)));
     const { points, omitted } = messagePoints(heard, layout);
     if (omitted > 0) notes.push(`${omitted} rare kinds of message are not swept`);
     return { points: [...points, ...servicePoints(layout), ...onFiles], slowestMs, notes };
@@ -139,7 +129,7 @@ export class Player {
         ends.push(nemesis.lab.history.now());
       }
     });
-    const failed = failedIn(results).toSorted(this.getCategories(frame).compare);
+    const failed = failedIn(results).toSorted(this.#options.categories.compare);
     // A call that hangs may have begun before the fault that stranded it, which was the last one.
     const violations = results.checks.flatMap((check) =>
       hasHung && check.checker === 'calls-end' ? [] : check.violations,
@@ -177,8 +167,8 @@ export class Player {
     act: (nemesis: Parameters<typeof play>[0], planned: readonly Step[]) => Promise<void>,
   ): Promise<Run> {
     const [target, { nodes, signal, progress }] = [this.#target, this.#options];
-    const text = scenarioText('sweep', { steps, words: 'the trials of a sweep', seed }, frame);
-    const scenario = target.parse(text, { file: 'sweep', nodes });
+    const fields = toScenarioFields('sweep', { steps, words: 'the trials of a sweep', seed }, frame);
+    const scenario = target.parse(fields, { file: 'sweep', nodes });
     const fixed = { target, scenario, nodes, seed, rounds: 1, durationMs: null };
     const schedule = scheduleOf(fixed);
     // An adapter's keys are the same in every run, so its checks need a project without data.
@@ -187,6 +177,8 @@ export class Player {
       ...this.#options,
       ...fixed,
       scenario: { ...scenario, schedule: () => ({ ...schedule, steps: [] }) },
+      // The proxies record the messages, and then break them.
+      preparation: { faults: [], hasAllProxies: true },
       backend: 'containers',
       progress: (line) => line.startsWith('building') && progress(line),
       act: (nemesis) => act(nemesis, schedule.steps),

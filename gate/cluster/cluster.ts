@@ -1,5 +1,5 @@
 /** What the lattice's three backends add to a cluster: how to talk to its nodes. */
-import type { Cluster, ClusterNode, ClusterOptions, Preparation } from 'aethel-chaos/plugin';
+import type { Cluster, ClusterNode, ClusterOptions } from 'aethel-chaos/plugin';
 import type { Bank } from './bank.ts';
 import type { NodeClient } from './client.ts';
 import type { ClusterCpuTimes } from './cpu-times.ts';
@@ -55,7 +55,15 @@ export interface LatticeOptions extends ClusterOptions {
   readonly env?: Readonly<Record<string, string>>;
 }
 
-export interface LatticePreparation extends Preparation {
+/** What must be there before the nodes start, because a fault needs it. */
+export interface LatticePreparation {
+  /** every node runs on a clock of its own, which can be set */
+  readonly clocks?: boolean;
+  /**
+   * The nodes' state lies on disks that can be full or lose power; do not measure the cost of a flush there.
+   * `nodesMin`: the fewest nodes that one such fault hits. Default: no disks.
+   */
+  readonly disks?: { readonly nodesMin: number };
   /** guests will join, and containers need an image for them; default false */
   readonly guests?: boolean;
   /** the nodes may be armed with failpoints; default false */

@@ -1,5 +1,5 @@
 /** The kinds of fault of the lattice: the built-in ones, and its own. */
-import { BUILT_IN_FAULTS, preparationFor } from 'aethel-chaos/plugin';
+import { BUILT_IN_FAULTS, findFaultsNeeding, namedBy } from 'aethel-chaos/plugin';
 import type { FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import type { LatticePreparation } from '../cluster/cluster.ts';
 import { lungsOf } from '../cluster/lungs.ts';
@@ -34,8 +34,11 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
 /** What the lattice needs before its nodes start, to support these faults. */
 export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePreparation {
   const origins = specs.map((spec) => (spec.kind === upgrade.name ? spec['from'] : undefined));
+  const diskFaults = findFaultsNeeding('disk', LATTICE_FAULTS, specs);
+  const nodesMin = Math.min(...diskFaults.map((spec) => namedBy(spec).length));
   return {
-    ...preparationFor(LATTICE_FAULTS, specs),
+    clocks: findFaultsNeeding('clock', LATTICE_FAULTS, specs).length > 0,
+    ...(diskFaults.length > 0 && { disks: { nodesMin } }),
     guests: specs.some(({ kind }) => kind === liar.name),
     failpoints: specs.some(({ kind }) => kind === failpoint.name),
     firstImage: origins.find((from) => typeof from === 'string'),

@@ -1,7 +1,7 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
 import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from 'aethel-chaos/plugin';
-import type { GateEntry, Scenario } from 'aethel-chaos/plugin';
+import type { GateEntry, Scenario, Target } from 'aethel-chaos/plugin';
 import { busyMachine } from './busy-machine.ts';
 import { ALL_PAIRS, pairsSample } from '../pairs/scenarios.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
@@ -75,10 +75,15 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
 );
 
 /** A user's scenario needs a name of its own, so that its evidence cannot pass for ours. @throws BadFileError */
-export function readOwnScenario(file: string, nodes: number | null = NODES_MAX, source?: string): Scenario {
+export function readOwnScenario(
+  file: string,
+  nodes: number | null = NODES_MAX,
+  source?: Parameters<Target['parse']>[0],
+): Scenario {
   const scenario = scenarioOf(readScenarioFile(file, LATTICE_SCHEMA, nodes, source));
-  if (SCENARIOS.get(scenario.name)?.source === scenario.source || !SCENARIOS.has(scenario.name))
-    return scenario;
+  const namesake = SCENARIOS.get(scenario.name);
+  const isSameFile = scenario.source !== undefined && scenario.source === namesake?.source;
+  if (namesake === undefined || isSameFile) return scenario;
   throw new BadFileError(`${file}: the lab has another scenario ${scenario.name}; give yours a new name`);
 }
 

@@ -8,6 +8,7 @@ import path from 'node:path';
 import type { Cluster, LabBackend } from '../../chaos/core/cluster.ts';
 import { injectorOf } from '../../chaos/core/fault-kind.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
+import { specsOf } from '../../chaos/core/nemesis/schedule.ts';
 import type { Schedule } from '../../chaos/core/nemesis/schedule.ts';
 import { runsOf } from '../../chaos/core/run/gate.ts';
 import { newRunId } from '../../chaos/core/run/run-directory.ts';
@@ -81,6 +82,7 @@ async function openCluster(backend: LabBackend, schedule: Schedule, nodes: numbe
   const { cluster } = await LATTICE.open({
     backend,
     schedule,
+    preparation: { faults: specsOf(schedule) },
     nodes,
     runId: newRunId(),
     secrets: new Secrets(),

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { History } from '../history/history.ts';
 import { BackendUnavailableError, NodeStartError } from '../cluster.ts';
-import type { CloseReport, Cluster, LabBackend } from '../cluster.ts';
+import type { CloseReport, Cluster, LabBackend, Preparation } from '../cluster.ts';
 import { injectorOf } from '../fault-kind.ts';
 import { FaultError, FaultUnsupportedError } from '../fault.ts';
 import { isInterrupted, UncaughtError } from '../util/interrupt.ts';
@@ -18,6 +18,7 @@ import { runClients } from '../workload.ts';
 import type { Clients } from '../workload.ts';
 import { Nemesis } from '../nemesis/nemesis.ts';
 import { play, playChapters } from '../nemesis/play.ts';
+import { specsOf } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
 import type { Lab, Measurement } from '../lab.ts';
@@ -52,7 +53,9 @@ export interface RunOptions {
   readonly strictTiming?: boolean;
   /** gets every line of the history */
   readonly listener?: (op: Op) => void;
-  /** Replaces the scenario's steps, which then only prepare the cluster. Faults that it leaves in force are healed. */
+  /** What the cluster must be ready for besides the scenario's steps, usually the faults that `act` may inject. */
+  readonly preparation?: Preparation;
+  /** Runs in place of the scenario's steps. Faults that it leaves in force are healed. */
   readonly act?: (nemesis: Nemesis, clients: readonly Clients[]) => Promise<void>;
 }
 
@@ -174,11 +177,13 @@ class Running {
     const about = { runId, scenario: scenario.name, backend, seed, nodes: this.#nodes, claims, exceptions };
     history.add(LAB.run.op({ version: 2, ...about }), 0);
     const planned = scheduleOf(this.#options);
+    const { preparation = { faults: [] } } = this.#options;
     const opening = target.open({
       runId,
       backend,
       nodes,
       schedule: planned,
+      preparation: { ...preparation, faults: [...specsOf(planned), ...preparation.faults] },
       signal,
       progress,
       died: ({ node, ...death }) => {
@@ -216,6 +221,9 @@ class Running {
     try {
       const hasChapters = schedule.chapters !== undefined;
       if (!hasChapters) nemesis.require(schedule.steps);
+      const [whyUnsupported] = preparation.faults.flatMap((spec) => faults.supports(spec) ?? []);
+      if (whyUnsupported !== undefined) throw new ScenarioUnsupportedError(whyUnsupported);
+
       await runClients(lab, clients, async () => {
         if (act !== undefined) played([]);
         try {

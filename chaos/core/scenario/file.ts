@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import type { Claims, Properties } from '../history/properties.ts';
-import { Name, parseText, readText } from '../util/files.ts';
+import { Name, parseText, parseValue, readText } from '../util/files.ts';
 import { roundsOf, STEPS_MAX } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
@@ -28,8 +28,12 @@ export interface Stated {
 export interface ScenarioFile extends Stated, Pick<Scheduled, 'name' | 'says' | 'steps'> {
   readonly settings: Schedule['settings'];
   readonly seed: number | undefined;
-  readonly source: string;
+  /** The text of the file. Absent if the fields were given as a value. */
+  readonly source?: string;
 }
+
+/** The text of a scenario file, or its fields as a value. Only a value may have an empty list of steps. */
+export type ScenarioSource = string | Readonly<Record<string, unknown>>;
 
 const NO_REASON = 'withdrawn with `false`, without a reason';
 
@@ -38,12 +42,13 @@ export function readScenarioFile(
   file: string,
   target: TargetSchema,
   nodes: number | null,
-  source = readText(file),
+  source: ScenarioSource = readText(file),
 ): ScenarioFile {
   const layout = target.layout(nodes);
+  const isText = typeof source === 'string';
   const fitting = z
     .array(fileStep(verbsOf(target), layout))
-    .min(1)
+    .min(isText ? 1 : 0)
     .max(100)
     .superRefine((steps, context) => {
       const problem = context.issues.length === 0 ? problemOf(steps, target, layout) : null;
@@ -51,7 +56,8 @@ export function readScenarioFile(
       const first = steps.findIndex((_, i) => problemOf(steps.slice(0, i + 1), target, layout) === problem);
       context.addIssue({ code: 'custom', path: [first], message: problem });
     });
-  const parsed = parseText(source, fileSchema(target, fitting), file);
+  const schema = fileSchema(target, fitting);
+  const parsed = isText ? parseText(source, schema, file) : parseValue(source, schema, file);
   const { name, hypothesis, steps, claims, except, seed, ...settings } = parsed;
   const says = hypothesis ?? name;
   return {
@@ -60,7 +66,7 @@ export function readScenarioFile(
     claims,
     except,
     seed,
-    source,
+    ...(isText && { source }),
     settings,
     steps: (context) => plannedOf(steps, context),
   };

@@ -8,7 +8,7 @@ export interface Scenario extends Properties {
   /** what it does and what is expected */
   readonly says: string;
   /** the text of its file; absent: it is written in TypeScript */
-  readonly source?: string;
+  readonly source?: string | undefined;
   /** used if the user names none */
   readonly seed?: number | undefined;
   /** it draws faults that the machine supports, for as long as the user asks */

@@ -57,10 +57,20 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
     parsed.error.issues.map((issue) => {
       const place =
         issue.code === 'unrecognized_keys' ? [...issue.path, ...issue.keys.slice(0, 1)] : issue.path;
-      const name = issue.path.length === 0 ? '' : `${issue.path.map(String).join('.')}: `;
-      return [locate(document, place).offset, `${name}${issue.message}`];
+      return [locate(document, place).offset, describeIssue(issue)];
     }),
   );
+}
+
+/** As `parseText`, for a value that no file has. @param origin names the value in messages. @throws BadFileError */
+export function parseValue<T>(value: unknown, schema: z.ZodType<T>, origin: string): T {
+  const parsed = schema.safeParse(value, { error: describeUnknownKeys });
+  if (parsed.success) return parsed.data;
+  throw new BadFileError(parsed.error.issues.map((issue) => `${origin}: ${describeIssue(issue)}`).join('\n'));
+}
+
+function describeIssue({ path, message }: z.core.$ZodIssue): string {
+  return path.length === 0 ? message : `${path.map(String).join('.')}: ${message}`;
 }
 
 /** Words the problem of an unknown key, so that it lists the valid keys. Other problems keep their message. */
