@@ -24,10 +24,11 @@ export interface Checker {
  * What a failure of a checker means. `explore` and `sweep` examine failures in this order.
  *
  * - `safety`: the system has lost data or given a wrong response. One failure proves a bug.
+ * - `calls`: clients' calls hung or failed. That ranks with `safety`, but a busy machine can cause it too.
  * - `crash`: a process has ended. One failure proves a bug, but may hide a failure of safety.
  * - `timing`: something took too long. A busy machine can cause that, so the failure must be reproduced.
  */
-export type CheckerCategory = 'safety' | 'crash' | 'timing';
+export type CheckerCategory = 'safety' | 'calls' | 'crash' | 'timing';
 
 /** Returns the one object of this class that all checkers of a run use. It gets every operation before they do. */
 type Share = <T extends Pick<Checking, 'add'>>(kind: new (nodes: readonly string[]) => T) => T;

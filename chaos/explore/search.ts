@@ -68,7 +68,7 @@ export class Search {
     const attempts = this.attempts.filter(({ unsupported }) => unsupported.length === 0);
     const count = (wanted: Verdict): number => attempts.filter(({ verdict }) => verdict === wanted).length;
     const failedCheckers = attempts.flatMap(({ failed }) => failed);
-    const isCertain = failedCheckers.some((checker) => this.#options.categories.get(checker) !== 'timing');
+    const isCertain = failedCheckers.some((checker) => !this.#options.categories.mayBeNoise(checker));
     if (isCertain || (this.failure?.repeated.failed ?? 0) > 0) return 'fail';
     if (count('error') > 0) return 'error';
     return count('fail') === 0 && 2 * count('pass') >= Math.max(1, attempts.length) ? 'pass' : 'inconclusive';
@@ -94,7 +94,7 @@ export class Search {
       const [checker] = attempt.failed;
       if (checker === undefined || steps.length === 0) continue;
       const found = { checker, steps, seed, attempt, foundAtMs: now(), repeated: { failed: 0, of: 0 } };
-      if (categories.hasSafetyChecker && categories.get(checker) !== 'safety') this.#deferred.push(found);
+      if (categories.mayHideWorse(checker)) this.#deferred.push(found);
       else if (await this.#examine(found)) return;
     }
     if (this.#best !== null) return;
@@ -115,7 +115,7 @@ export class Search {
     const examiner = this.#examiner;
     // Most failures need one fault, and such runs are the shortest.
     const singles = found.steps.filter(({ moment }) => moment === 'calm');
-    const mayBeNoise = this.#options.categories.get(found.checker) === 'timing';
+    const mayBeNoise = this.#options.categories.mayBeNoise(found.checker);
     const isOnce = mayBeNoise && (await examiner.failing(found, 'once more')) === null;
     const failure = isOnce
       ? { ...found, repeated: { failed: 0, of: 1 } }

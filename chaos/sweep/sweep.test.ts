@@ -2,6 +2,7 @@
 import { recovery } from '../compose/times.ts';
 import { staysUp } from '../core/stays-up.ts';
 import { CheckerCategories } from '../explore/checker-categories.ts';
+import { callClaims } from '../workloads/calls.ts';
 import { linesOf } from './map.ts';
 import { inWords, keyOf } from './points.ts';
 import type { Point, Trial } from './points.ts';
@@ -66,6 +67,7 @@ it('shrinks a failure that needs two different trials', async () => {
 
 it.each([
   ['recovery', 'pass', /^recovery broke at \[c\]/m],
+  ['calls-end', 'pass', /^calls-end broke at \[c\]/m],
   ['no-lost-items', 'fail', /^no-lost-items fails 0 of 1 times/m],
 ])('reports a break of %s that never comes again, with the verdict %s', async (checker, verdict, said) => {
   let steps = 0;
@@ -147,7 +149,11 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
   const nothing = (): undefined => undefined;
   const fixed = { isOwn: () => true, repeats: 5, failFast: false, budgetMs: Infinity, now: () => 0 };
   const refresh = async (): Promise<unknown> => (since = []);
-  const categories = new CheckerCategories([recovery(null), staysUp]);
+  const categories = new CheckerCategories([
+    recovery(null),
+    staysUp,
+    ...callClaims.checkers({ 'calls-end': 1 }),
+  ]);
   const sweep = new Sweep(state, {
     ...fixed,
     categories,

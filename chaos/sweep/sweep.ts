@@ -96,8 +96,6 @@ const TIMES_MIN = 3;
 /** So many trials that fail like an unreliable finding are examined too. */
 const RETRIES_MAX = 2;
 const ERRORS_MAX = 3;
-/** These checkers of calls rank with safety, but a busy machine can fail them as it can fail a checker of timing. */
-const CALL_LIMITS = ['calls-end', 'all-processed', 'latency', 'latency-p99', 'error-rate'];
 
 export class Sweep {
   /** why runs have ended without a verdict on the project */
@@ -177,7 +175,7 @@ export class Sweep {
     const seed = (this.#state.seed + findings.length) % 2 ** 32;
     const found = { checker, steps: batch, seed, attempt: played, repeated: { failed: 0, of: 1 } };
     const confirmed = await this.#confirm(found, suspect);
-    const mayBeNoise = this.#options.categories.get(checker) === 'timing' || CALL_LIMITS.includes(checker);
+    const mayBeNoise = this.#options.categories.mayBeNoise(checker);
     const isNoise = confirmed === null && known === undefined && mayBeNoise;
     if (isNoise || (confirmed?.checker ?? checker) !== checker)
       notes.push(

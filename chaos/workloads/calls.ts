@@ -51,6 +51,7 @@ export const callClaims: Workload = {
       .map(([name, [, claim, check]]): Checker => ({
         name,
         claim,
+        category: name === 'graceful-stop' ? 'safety' : 'calls',
         begin: (_nodes, share) => {
           const seen = share(Seen);
           const hasCalls = () => [seen.calls.length > 0, 'no call was made'] as const;

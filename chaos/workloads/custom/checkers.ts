@@ -58,6 +58,7 @@ export function itemCheckers(claims: Claims): readonly Checker[] {
     .map(([name, [claim, rule]]) => ({
       name,
       claim,
+      category: name === 'all-processed' ? 'calls' : 'safety',
       begin: (_nodes, share) => {
         const items = share(Items);
         return { add: () => undefined, verdict: () => items.judge(name, rule) };
