@@ -44,7 +44,7 @@ export { readScenarioFile, scenarioOf } from './core/scenario/file.ts';
 export type { Scenario } from './core/scenario/scenario.ts';
 export { scheduled, type PlanContext, type Planned, type StepBody } from './core/scenario/scheduled.ts';
 export type { TargetSchema } from './core/scenario/target-schema.ts';
-export { drawFaults } from './faults/draw.ts';
+export { drawRandomSteps } from './core/search/random-steps.ts';
 
 // Faults: each is written once against capabilities, and proves that it took effect.
 export { injectorOf, findFaultsNeeding } from './core/fault-kind.ts';

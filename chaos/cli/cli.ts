@@ -4,13 +4,15 @@ import manifest from '../package.json' with { type: 'json' };
 import { UsageError } from '../core/util/usage-error.ts';
 import { whole } from '../core/util/whole-number.ts';
 import type { Command, Choices, SweepCommand } from './command-options.ts';
-import { KINDS } from '../explore/draw.ts';
-import type { KindName } from '../explore/draw.ts';
+import { FaultGenerator } from '../core/search/generator.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import type { GateChoices } from '../core/run/gate.ts';
 import type { GateScope } from '../core/run/results.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { KEY_FILE } from '../pack/key.ts';
+
+const BUILT_IN_VARIANTS = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore' }).variantNames;
 
 const OPTIONS = {
   cluster: new Option(
@@ -48,7 +50,10 @@ const OPTIONS = {
   ),
   runs: whole('--runs <n>', 'maximum number of runs', 1, 200).default(20),
   repeats: whole('--repeats <n>', 'how often a shrunk failure is played again', 1, 50).default(5),
-  faults: new Option('--faults <kinds...>', 'only these kinds (default: all)').choices(Object.keys(KINDS)),
+  faults: new Option(
+    '--faults <kinds...>',
+    `only these faults; a plug-in may add to ${BUILT_IN_VARIANTS.join(', ')} (default: all)`,
+  ),
   var: new Option(
     '--var <name=value...>',
     'values for the variables of the target (explore, sweep) or of the scenario (run)',
@@ -95,7 +100,7 @@ type Given = Readonly<
     rounds: number;
     runs: number;
     repeats: number;
-    faults?: KindName[];
+    faults?: string[];
     only?: SweepCommand['only'];
     var?: string[];
     cluster?: LabBackend;

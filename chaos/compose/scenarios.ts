@@ -1,7 +1,7 @@
 /** The scenarios of a target file. Each makes all claims of its target, unless it names an exception. */
 import { BadFileError } from '../core/util/files.ts';
 import type { GateEntry } from '../core/target.ts';
-import { drawFaults } from '../faults/draw.ts';
+import { drawRandomSteps } from '../core/search/random-steps.ts';
 import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
 import type { ScenarioSource } from '../core/scenario/file.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
@@ -41,9 +41,10 @@ export function readGate(description: Description): readonly GateEntry[] {
 }
 
 export function randomScenario(description: Description): Scenario {
+  const schema = schemaOf(description);
   const except = { availability: 'random faults may hit more nodes than the system can spare' };
   const properties = propertiesOf([
-    defaultsOf(schemaOf(description)),
+    defaultsOf(schema),
     description,
     description.claims['availability'] ? { except } : {},
   ]);
@@ -52,6 +53,6 @@ export function randomScenario(description: Description): Scenario {
     isRandom: true,
     says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',
     ...properties,
-    steps: drawFaults,
+    steps: (context) => drawRandomSteps(context, schema.faults),
   });
 }

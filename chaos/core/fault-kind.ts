@@ -10,6 +10,7 @@ import type { Fault } from './fault.ts';
 import { FaultUnsupportedError } from './fault.ts';
 import type { Layout } from './scenario/scenario.ts';
 import type { Verb } from './scenario/verb.ts';
+import type { ExploreVariant, SweepVariant } from './search/variants.ts';
 
 /** Only `name` and `make` are required. */
 export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster = Cluster> {
@@ -35,6 +36,10 @@ export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster
   readonly isInstant?: boolean;
   /** Its verbs in a scenario. Default: one, with its name and its fields. */
   readonly verbs?: Readonly<Record<string, Verb>>;
+  /** What `explore` and the scenario `random` draw, by names that no other kind uses. Default: they leave it out. */
+  readonly exploreVariants?: Readonly<Record<string, ExploreVariant>>;
+  /** What `sweep` tries, by names that no other kind uses. Default: it leaves the kind out. */
+  readonly sweepVariants?: Readonly<Record<string, SweepVariant>>;
   /** for the reference, as sentences: what it does, and what proves that it took effect */
   readonly docs?: { readonly does: string; readonly proof: string };
   /** Every variant that must take effect and heal on at least three nodes, by name, without `kind`. */

@@ -17,20 +17,20 @@ import { failedIn } from '../core/run/shrink.ts';
 import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { CheckerCategories } from './checker-categories.ts';
-import { choicesOf, inWords, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.ts';
-import type { Drawn, KindName } from './draw.ts';
+import { describeFaults, FaultGenerator, findSparedServices, MOMENTS } from '../core/search/generator.ts';
+import type { DrawnFault } from '../core/search/generator.ts';
 import { Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
 import { createEmptyScenario, toScenarioFields, writeFailure } from './written.ts';
-import type { Frame, Subject } from './written.ts';
+import type { Frame, Script, Subject } from './written.ts';
 import { LAB, FAULT } from '../core/history/events.ts';
 
 export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | 'seed'> {
   /** the target's file; absent: the command drafts one */
   readonly target?: string | undefined;
   readonly budgetMs: number;
-  /** default: all */
-  readonly kinds?: readonly KindName[] | undefined;
+  /** The names of the variants to try. Default: all. */
+  readonly kinds?: readonly string[] | undefined;
   readonly variables: Readonly<Record<string, string>>;
   readonly repeats: number;
   /** the directory for what it writes */
@@ -44,7 +44,7 @@ export interface Explored {
   readonly seed: number;
   readonly runs: readonly Pick<Attempt, 'verdict' | 'directory'>[];
   /** the faults that are proven */
-  readonly covered: readonly Drawn[];
+  readonly covered: readonly DrawnFault[];
   readonly failure:
     | (Omit<Failure, 'attempt'> & { report: string; scenario: string; test: string | null })
     | null;
@@ -60,11 +60,21 @@ export async function explore(
 ): Promise<{ readonly exitCode: number; readonly explored: Explored }> {
   const { nodes, seed, signal, progress } = options;
   const { frame, checkers } = frameOf(target, options);
-  const parse = (steps: readonly Drawn[], own: number): Scenario =>
-    target.parse(toScenarioFields('explored', scriptOf(steps, own), frame), { file: 'explore', nodes });
-  const choices = choicesOf(target.layout(nodes), options.kinds ?? (Object.keys(KINDS) as KindName[])).filter(
-    (choice) => fits(() => parse([{ ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 }], 0)),
-  );
+  const generator = new FaultGenerator(target.faults, { purpose: 'explore', peerPorts: target.peerPorts });
+  const unknownName = options.kinds?.find((name) => !generator.variantNames.includes(name));
+  if (unknownName !== undefined)
+    throw new UsageError(`--faults takes ${generator.variantNames.join(', ')}, but not ${unknownName}`);
+
+  const parse = (steps: readonly DrawnFault[], own: number): Scenario =>
+    target.parse(toScenarioFields('explored', toScript(steps, own, generator), frame), {
+      file: 'explore',
+      nodes,
+    });
+  const choices = generator
+    .listChoices(target.layout(nodes), options.kinds)
+    .filter((choice) =>
+      fits(() => parse([{ ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 }], 0)),
+    );
   if (choices.length === 0) throw new UsageError('none of these faults fits this target');
   const resultsIn = path.join(options.resultsIn, `explore-${newRunId()}`);
   const startedAt = performance.now();
@@ -74,7 +84,7 @@ export async function explore(
     ...options,
     choices,
     categories,
-    ports: target.peerPorts ?? [],
+    generator,
     now: () => performance.now() - startedAt,
     attempt: (steps, own) =>
       attempt(steps, categories, { ...options, target, resultsIn, seed: own, scenario: parse(steps, own) }),
@@ -85,14 +95,14 @@ export async function explore(
   const { attempts, failure } = search;
   const covered = attempts.flatMap(({ proven }) => proven);
   const subject = subjectOf(target, options);
-  const spared = sparedBy(covered, target.layout(nodes));
+  const spared = findSparedServices(covered, target.layout(nodes));
   const verdict = search.verdict === 'pass' && spared.length > 0 ? 'inconclusive' : search.verdict;
   const explored: Explored = {
     verdict: signal.aborted ? 'interrupted' : verdict,
     seed,
     runs: attempts.map((one) => ({ verdict: one.verdict, directory: one.directory })),
     covered,
-    failure: failure && write(failure, frame, subject, options.out),
+    failure: failure && write(failure, generator, frame, subject, options.out),
   };
   const untried = choices.filter(
     ({ kind, who }) => !covered.some((one) => one.kind === kind && one.who === who),
@@ -134,6 +144,10 @@ function frameOf(
   return { frame, checkers: checkersOf(target, parse(frame)) };
 }
 
+function toScript(faults: readonly DrawnFault[], seed: number, generator: FaultGenerator): Script {
+  return { steps: generator.toSteps(faults), words: describeFaults(faults), seed };
+}
+
 function fits(parse: () => Scenario): boolean {
   try {
     parse();
@@ -146,7 +160,7 @@ function fits(parse: () => Scenario): boolean {
 
 /** Step i of the schedule is the drawn step i. */
 async function attempt(
-  steps: readonly Drawn[],
+  steps: readonly DrawnFault[],
   categories: CheckerCategories,
   options: Omit<RunOptions, 'rounds' | 'durationMs'>,
 ): Promise<Attempt> {
@@ -205,16 +219,18 @@ function subjectOf(target: Target, { target: file, nodes, backend }: Options) {
 
 function write(
   { attempt: last, ...failure }: Failure,
+  generator: FaultGenerator,
   frame: Frame,
   subject: Subject,
   out: string,
 ): Explored['failure'] {
-  const files = writeFailure({ ...failure, ...scriptOf(failure.steps, failure.seed) }, frame, subject, out);
+  const script = toScript(failure.steps, failure.seed, generator);
+  const files = writeFailure({ ...failure, ...script }, frame, subject, out);
   return { ...failure, report: path.join(last.directory, FILES.report), ...files };
 }
 
-function coverageOf({ covered, runs }: Explored, kinds: readonly KindName[]): readonly string[] {
-  const count = (kind: KindName, moment: string): string =>
+function coverageOf({ covered, runs }: Explored, kinds: readonly string[]): readonly string[] {
+  const count = (kind: string, moment: string): string =>
     String(covered.filter((one) => one.kind === kind && one.moment === moment).length || '-');
   const verdicts = Array.from(
     Map.groupBy(runs, ({ verdict }) => verdict),
@@ -247,7 +263,7 @@ function findingOf(
       failed.length === 0 ? [] : `${failed.join(', ')} failed in ${directory}`,
     ),
     '',
-    `${checker} breaks under: ${inWords(steps)}`,
+    `${checker} breaks under: ${describeFaults(steps)}`,
     ...reasonsOf(search.failure?.attempt),
     `found after ${Math.round(foundAtMs / 1000)} s; failed again in ${repeated.failed} of ${repeated.of} runs`,
     `report: ${report}`,

@@ -1,16 +1,20 @@
-import { LATTICE } from '../../gate/target.ts';
 import { recovery } from '../compose/times.ts';
 import { staysUp } from '../core/stays-up.ts';
 import { CheckerCategories } from './checker-categories.ts';
-import { scheduleOf } from '../core/run/run.ts';
+import { readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { seeded } from '../core/util/seeded.ts';
-import { choicesOf, drawRun, KINDS, MOMENTS, scriptOf, sparedBy } from './draw.ts';
-import type { Drawn, KindName } from './draw.ts';
+import { FaultGenerator, findSparedServices, MOMENTS } from '../core/search/generator.ts';
+import type { DrawnFault } from '../core/search/generator.ts';
+import { kill } from '../faults/kill.ts';
 import { Search } from './search.ts';
 import type { Attempt } from './search.ts';
 import { formatScenario } from './written.ts';
 
-const CHOICES = choicesOf(LATTICE.layout(5), Object.keys(KINDS) as KindName[]);
+const NODES = ['db-1', 'db-2', 'db-3', 'db-4', 'db-5'];
+const LAYOUT = { nodes: NODES, servers: NODES, services: new Map([['db', NODES]]), ports: ['peer'] };
+const GENERATOR = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore', peerPorts: ['peer'] });
+const CHOICES = GENERATOR.listChoices(LAYOUT);
 const FAILED = { verdict: 'fail', failed: ['no-lost-writes'] } as const;
 
 describe('the search', () => {
@@ -30,16 +34,28 @@ describe('the search', () => {
     const nodes = ['proxy', 'api', 'worker', 'db', 'redis'];
     const services = new Map(nodes.map((name) => [name, [name]]));
     const layout = { nodes, servers: ['proxy'], services, ports: [], dependencies: ['db', 'redis', 'api'] };
-    const [choices, random] = [choicesOf(layout, Object.keys(KINDS) as KindName[]), seeded(1)];
-    const first = drawRun(choices, [], random);
+    const [choices, random] = [GENERATOR.listChoices(layout), seeded(1)];
+    const first = GENERATOR.drawRounds(choices, [], random);
     expect(first[0]).toMatchObject({ kind: 'lost-answer', who: 'db' });
-    expect(sparedBy([...first.slice(0, 1), { kind: 'kill', who: 'all' }], layout)).toEqual([
+    expect(findSparedServices([...first.slice(0, 1), { kind: 'kill', who: 'all' }], layout)).toEqual([
       'proxy',
       'api',
       'worker',
       'redis',
     ]);
-    expect(sparedBy([...first, ...drawRun(choices, first, random)], layout)).toEqual([]);
+    expect(findSparedServices([...first, ...GENERATOR.drawRounds(choices, first, random)], layout)).toEqual(
+      [],
+    );
+  });
+
+  it('draws the variants that a new kind of fault declares', () => {
+    const reboot = { ...kill, name: 'reboot', exploreVariants: { 'cold-start': { victims: ['leader'] } } };
+    const generator = new FaultGenerator([...BUILT_IN_FAULTS, reboot], { purpose: 'explore' });
+
+    const faults = generator.drawRounds(generator.listChoices(LAYOUT, ['cold-start']), [], seeded(1));
+
+    expect(generator.variantNames).toEqual([...GENERATOR.variantNames, 'cold-start']);
+    expect(generator.toSteps(faults)[0]).toEqual({ reboot: 'leader', for: '10s' });
   });
 
   it('draws the same schedules from the same seed only', async () => {
@@ -51,17 +67,15 @@ describe('the search', () => {
 
   it('writes scenarios whose steps are the drawn ones, in their order', async () => {
     for (const steps of (await searched(() => ({}), 12)).played) {
-      const scenario = LATTICE.parse(formatScenario('one', scriptOf(steps, 1), {}), {
-        file: 'one.yml',
-        nodes: 5,
-      });
-      const schedule = scheduleOf({
-        target: LATTICE,
-        scenario,
-        nodes: 5,
+      const text = formatScenario('one', { steps: GENERATOR.toSteps(steps), words: '', seed: 1 }, {});
+      const target = { layout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
+      const scenario = scenarioOf(readScenarioFile('one.yml', target, null, text));
+      const schedule = scenario.schedule({
+        layout: LAYOUT,
         seed: 1,
         rounds: 1,
         durationMs: null,
+        supports: () => null,
       });
 
       expect(schedule.steps.map(timesOf)).toEqual(steps.map(timesOf));
@@ -86,7 +100,7 @@ describe('the search', () => {
   });
 
   it('prefers a later failure that repeats', async () => {
-    const isFreeze = ({ kind }: Drawn): boolean => kind === 'freeze';
+    const isFreeze = ({ kind }: DrawnFault): boolean => kind === 'freeze';
     const frozen = { verdict: 'fail', failed: ['convergence'] } as const;
     const { search } = await searched(
       (steps, run) => (run === 1 ? FAILED : steps.some(isFreeze) ? frozen : {}),
@@ -98,7 +112,7 @@ describe('the search', () => {
 
   it('looks past a missed recovery for a failure of data', async () => {
     const late = { verdict: 'fail', failed: ['recovery'], rounds: 1 } as const;
-    const isFirstTry = ([step]: readonly Drawn[]): boolean =>
+    const isFirstTry = ([step]: readonly DrawnFault[]): boolean =>
       step?.kind === 'isolate' && step.who === 'leader';
     const lossy = await searched(
       (steps) => (isFirstTry(steps) ? late : steps.some(isPowerLoss) ? FAILED : {}),
@@ -144,11 +158,11 @@ describe('the search', () => {
 
 /** Each run takes 1 ms. @param system what differs from a pass; `run` counts from 1 */
 async function searched(
-  system: (steps: readonly Drawn[], run: number) => Partial<Attempt>,
+  system: (steps: readonly DrawnFault[], run: number) => Partial<Attempt>,
   budgetMs: number,
   seed = 1,
 ) {
-  const played: (readonly Drawn[])[] = [];
+  const played: (readonly DrawnFault[])[] = [];
   const passed = {
     verdict: 'pass',
     failed: [],
@@ -159,7 +173,7 @@ async function searched(
   } as const;
   const search = new Search({
     choices: CHOICES,
-    ports: ['p2p'],
+    generator: GENERATOR,
     seed,
     budgetMs,
     repeats: 5,
@@ -172,14 +186,14 @@ async function searched(
   return { search, played };
 }
 
-function isPowerLoss({ kind }: Drawn): boolean {
+function isPowerLoss({ kind }: DrawnFault): boolean {
   return kind === 'power-loss';
 }
 
-function isSecond({ moment }: Drawn): boolean {
+function isSecond({ moment }: DrawnFault): boolean {
   return moment !== 'calm';
 }
 
-function timesOf({ at, holdMs }: Pick<Drawn, 'at' | 'holdMs'>): readonly number[] {
+function timesOf({ at, holdMs }: Pick<DrawnFault, 'at' | 'holdMs'>): readonly number[] {
   return [Math.round(at), holdMs];
 }

@@ -6,8 +6,8 @@
 import { seeded } from '../core/util/seeded.ts';
 import type { Verdict } from '../core/verdict.ts';
 import type { CheckerCategories } from './checker-categories.ts';
-import { drawRun, inWords } from './draw.ts';
-import type { Choice, Drawn } from './draw.ts';
+import { describeFaults } from '../core/search/generator.ts';
+import type { DrawnFault, FaultChoice, FaultGenerator } from '../core/search/generator.ts';
 import { Examiner, RELIABLE_SHARE, shareOf } from './examiner.ts';
 import type { Failure as Examined, Judged } from './examiner.ts';
 
@@ -15,17 +15,17 @@ import type { Failure as Examined, Judged } from './examiner.ts';
 export interface Attempt extends Judged {
   readonly reasons: readonly string[];
   /** steps whose faults are proven */
-  readonly proven: readonly Drawn[];
+  readonly proven: readonly DrawnFault[];
   /** steps that this cluster cannot play */
-  readonly unsupported: readonly Drawn[];
+  readonly unsupported: readonly DrawnFault[];
   /** how many it has begun; 0: the system never reached its steady state */
   readonly rounds: number;
   readonly directory: string;
 }
 
 export interface SearchOptions {
-  readonly choices: readonly Choice[];
-  readonly ports: readonly string[];
+  readonly choices: readonly FaultChoice[];
+  readonly generator: FaultGenerator;
   readonly seed: number;
   /** no new schedule begins after this time; shrinking and repeats come on top */
   readonly budgetMs: number;
@@ -34,11 +34,11 @@ export interface SearchOptions {
   /** ms since the start */
   readonly now: () => number;
   /** Throws when the search is interrupted. */
-  readonly attempt: (steps: readonly Drawn[], seed: number) => Promise<Attempt>;
+  readonly attempt: (steps: readonly DrawnFault[], seed: number) => Promise<Attempt>;
   readonly progress: (line: string) => void;
 }
 
-export interface Failure extends Examined<Drawn, Attempt> {
+export interface Failure extends Examined<DrawnFault, Attempt> {
   readonly foundAtMs: number;
 }
 
@@ -51,11 +51,11 @@ export class Search {
   readonly #deferred: Failure[] = [];
   #best: Failure | null = null;
   readonly #options: SearchOptions;
-  readonly #examiner: Examiner<Drawn, Attempt>;
+  readonly #examiner: Examiner<DrawnFault, Attempt>;
 
   constructor(options: SearchOptions) {
     this.#options = options;
-    this.#examiner = new Examiner({ ...options, inWords });
+    this.#examiner = new Examiner({ ...options, inWords: describeFaults });
   }
 
   /** The best one so far, also after an interruption. */
@@ -75,14 +75,15 @@ export class Search {
   }
 
   async run(): Promise<void> {
-    const { ports, budgetMs, now, progress, categories } = this.#options;
+    const { generator, budgetMs, now, progress, categories } = this.#options;
     const random = seeded(this.#options.seed);
-    const tried: Drawn[] = [];
+    const tried: DrawnFault[] = [];
     let { choices } = this.#options;
     while (choices.length > 0 && now() < budgetMs && !this.#isHopeless) {
-      const [drawn, seed] = [drawRun(choices, tried, random, ports), Math.floor(random() * 2 ** 32)];
+      const drawn = generator.drawRounds(choices, tried, random);
+      const seed = Math.floor(random() * 2 ** 32);
       const label = `run ${this.attempts.length + 1}`;
-      progress(`${label}: ${inWords(drawn)}`);
+      progress(`${label}: ${describeFaults(drawn)}`);
       const attempt = await this.#options.attempt(drawn, seed);
       this.attempts.push(attempt);
       const proven = `${this.attempts.flatMap((one) => one.proven).length} faults proven so far`;
@@ -126,6 +127,6 @@ export class Search {
 }
 
 /** A second fault may name its node by its place, instead of the role of its choice. */
-function isOf({ kind, who }: Choice, step: Drawn): boolean {
+function isOf({ kind, who }: FaultChoice, step: DrawnFault): boolean {
   return step.kind === kind && (step.who === who || step.moment !== 'calm');
 }

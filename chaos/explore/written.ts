@@ -4,6 +4,7 @@ import path from 'node:path';
 import { inspect } from 'node:util';
 import { Document, isMap, visit } from 'yaml';
 import type { Scenario } from '../core/scenario/scenario.ts';
+import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { readText } from '../core/util/files.ts';
 import { Secrets } from '../core/util/secrets.ts';
@@ -16,10 +17,8 @@ export interface Frame {
   readonly except?: Readonly<Record<string, string>>;
 }
 
-export type FileStep = Readonly<Record<string, unknown>>;
-
 export interface Script {
-  readonly steps: readonly FileStep[];
+  readonly steps: readonly StepFields[];
   /** what they do */
   readonly words: string;
   readonly seed: number;

@@ -18,6 +18,7 @@ export const diskFull: FaultKind<NodesSpec> = {
   label: 'disk full',
   needs: 'disk',
   effect: 'no-writes',
+  exploreVariants: { 'disk-full': { victims: ['one'], only: 'random' } },
   docs: {
     does: 'A file fills the disk.',
     proof: 'The disk has no free byte. If the lab can write to the node, no write is acknowledged.',

@@ -7,6 +7,7 @@ export const dns: FaultKind<NodesSpec> = {
   name: 'dns',
   label: 'no name resolution',
   needs: 'dns',
+  exploreVariants: { dns: { victims: ['one'], only: 'random' } },
   docs: {
     does: 'Drops the answers of the DNS server.',
     proof: 'Names do not resolve. After the heal, they do.',

@@ -23,6 +23,10 @@ export const freeze: FaultKind<SpecOf<typeof fields>> = {
   label: 'frozen',
   fields,
   effect: 'frozen',
+  exploreVariants: { freeze: { rank: 7, victims: ['leader', 'majority', 'follower'] } },
+  sweepVariants: {
+    freeze: { rank: 10, point: 'service', description: 'it is frozen for 2 s', holdMs: 2_000 },
+  },
   docs: {
     does: 'Uses the cgroup freezer, or sends SIGSTOP.',
     proof: 'The port of the node accepts connections, but nothing answers.',

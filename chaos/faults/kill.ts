@@ -4,15 +4,26 @@ import type { NodesSpec } from '../core/fault-spec.ts';
 import type { ProcessSteps } from './parts/process.ts';
 import { onProcesses } from './parts/process.ts';
 
-export const kill = ending('kill', 'killed', 'SIGKILL', (node) => node.kill());
+export const kill: FaultKind<NodesSpec> = {
+  ...createSignalFault('kill', 'killed', 'SIGKILL', (node) => node.kill()),
+  exploreVariants: { kill: { rank: 6, victims: ['leader', 'majority', 'all', 'follower'] } },
+  sweepVariants: {
+    kill: { rank: 3, point: 'service', description: 'it is killed' },
+    away: { rank: 6, point: 'service', description: 'it is away for 4 s', holdMs: 4_000, contrast: 'kill' },
+  },
+};
 
-export const stop = ending('stop', 'stopped', 'SIGTERM', async (node, time) => {
-  const at = time.epochMs();
-  await node.stop();
-  return at;
-});
+export const stop: FaultKind<NodesSpec> = {
+  ...createSignalFault('stop', 'stopped', 'SIGTERM', async (node, time) => {
+    const at = time.epochMs();
+    await node.stop();
+    return at;
+  }),
+  exploreVariants: { stop: { rank: 12, victims: ['leader', 'all'] } },
+  sweepVariants: { stop: { rank: 8, point: 'service', description: 'it is stopped' } },
+};
 
-function ending(
+function createSignalFault(
   name: string,
   label: string,
   signal: string,

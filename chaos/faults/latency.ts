@@ -30,6 +30,7 @@ export const latency: FaultKind<SpecOf<typeof fields>> = {
       (names, { by, jitter, ...on }) => ({ kind: 'latency', nodes: names, ms: by, jitterMs: jitter, ...on }),
     ),
   },
+  exploreVariants: { latency: { rank: 14, fields: { by: '200ms' }, victims: ['leader'] } },
   docs: {
     does: 'Delays what the nodes send and receive.',
     proof:

@@ -8,6 +8,7 @@ import { FOR_EVER_MS, TEST } from '../core/link.ts';
 import type { Action, Condition, ConditionOf, Request } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
+import type { SweepVariant } from '../core/search/variants.ts';
 import { Duration } from '../core/util/files.ts';
 import { offered } from './parts/offered.ts';
 import { withChecks } from './parts/on-top.ts';
@@ -78,6 +79,45 @@ export type Predicates = (id: number, text: string) => Promise<boolean>;
 
 const From = z.union([z.string(), z.array(z.string()).min(1)]).optional();
 
+const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
+  'lose-answer': {
+    rank: 1,
+    point: 'message',
+    fields: { lose: 'answer' },
+    description: 'its answer is lost',
+    contrast: 'lose',
+  },
+  lose: {
+    rank: 2,
+    point: 'message',
+    fields: { lose: 'request' },
+    description: 'it is lost',
+    contrast: 'lose-answer',
+  },
+  reconnect: {
+    rank: 5,
+    point: 'message',
+    fields: { lose: 'request', reconnection: true },
+    description: 'it is lost, and the reconnection too',
+    contrast: 'lose',
+  },
+  half: {
+    rank: 9,
+    point: 'message',
+    fields: { lose: 'half-answer' },
+    description: 'half its answer arrives',
+    contrast: 'lose-answer',
+  },
+  stall: {
+    rank: 11,
+    point: 'message',
+    fields: { delay: '10m', on: 'answer' },
+    description: 'its answer stalls',
+    holdMs: 1_500,
+    outlastsCalls: true,
+  },
+};
+
 /** @param predicates absent: there is no test to ask */
 export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
   return {
@@ -105,6 +145,17 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
         },
       },
     },
+    exploreVariants: {
+      'lost-answer': {
+        rank: 1,
+        fields: { lose: 'answer', first: 20 },
+        victims: 'dependencies',
+        only: 'explore',
+      },
+      'slow-link': { rank: 2, fields: { latency: '1s' }, victims: 'dependencies', only: 'explore' },
+      'black-hole': { rank: 3, fields: { 'black-hole': true }, victims: 'dependencies', only: 'explore' },
+    },
+    sweepVariants: SWEEP_VARIANTS,
     docs: {
       does: 'A proxy disturbs the TCP traffic to the nodes. See [links](scenarios.md#links).',
       proof: 'The proxy has changed data or a connection of the project.',

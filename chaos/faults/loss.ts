@@ -18,6 +18,7 @@ export const loss: FaultKind<SpecOf<typeof fields>> = {
   label: 'packet loss',
   fields,
   needs: 'loss',
+  exploreVariants: { loss: { rank: 13, fields: { percent: 25 }, victims: ['leader'] } },
   docs: {
     does: 'Drops packets at random.',
     proof: 'About as many packets are dropped as the fault demands (within 4 standard deviations).',

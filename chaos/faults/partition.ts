@@ -51,6 +51,15 @@ export const partition: FaultKind<SpecOf<typeof fields>> = {
   needs: 'cut',
   effect: 'links',
   verbs: VERBS,
+  exploreVariants: {
+    isolate: { rank: 4, verb: 'isolate', victims: ['leader', 'follower', 'minority'] },
+    'one-way': { rank: 8, verb: 'isolate', fields: { direction: 'in' }, victims: ['leader', 'follower'] },
+    bridge: { rank: 9, verb: 'bridge', victims: ['follower', 'leader'], needsReplicas: true },
+    mesh: { rank: 10, verb: 'mesh', victims: ['all'], needsReplicas: true },
+    reset: { rank: 11, verb: 'isolate', fields: { how: 'reset' }, victims: ['leader'] },
+    halves: { verb: 'halves', victims: ['all'], needsReplicas: true, only: 'random' },
+    ring: { verb: 'ring', victims: ['all'], needsReplicas: true, only: 'random' },
+  },
   docs: {
     does: 'Drops the packets between the separated nodes, or answers them with a TCP reset.',
     proof:

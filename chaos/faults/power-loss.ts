@@ -14,6 +14,7 @@ export const powerLoss: FaultKind<NodesSpec> = {
   label: 'power loss',
   needs: 'disk',
   effect: 'stopped',
+  exploreVariants: { 'power-loss': { rank: 5, victims: ['all', 'majority', 'leader'], only: 'explore' } },
   docs: {
     does: 'As `kill`, and the disk is shut down without a flush.',
     proof: 'A file that was written but not flushed is gone.',

@@ -13,6 +13,10 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
   label: 'restart at another address',
   needs: 'startElsewhere',
   effect: 'restarted',
+  exploreVariants: { 'restart-elsewhere': { victims: ['one'], only: 'random' } },
+  sweepVariants: {
+    move: { rank: 4, point: 'service', description: 'it comes back at another address', contrast: 'kill' },
+  },
   docs: {
     does: 'Restarts the node with another IP address, or other ports.',
     proof: 'The address of the node has changed, and the node answers there if the lab knows a request.',

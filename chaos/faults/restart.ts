@@ -15,6 +15,10 @@ export const restart: FaultKind<SpecOf<typeof fields>> = {
   name: 'restart',
   fields,
   effect: 'restarted',
+  exploreVariants: {
+    restart: { fields: { how: 'sigterm' }, victims: ['one'], only: 'random' },
+    'restart-killed': { fields: { how: 'sigkill' }, victims: ['one'], only: 'random' },
+  },
   docs: {
     does: 'Sends SIGTERM or SIGKILL, and starts the node again.',
     proof: 'The node answers, and its process is newer than the fault.',

@@ -26,6 +26,11 @@ export const syscall: FaultKind<SpecOf<typeof fields>> = {
   fields,
   needs: 'syscalls',
   effect: 'stopped',
+  sweepVariants: {
+    'kill-in': { rank: 7, point: 'syscall', description: 'the node is killed in it' },
+    EIO: { rank: 12, point: 'syscall', fields: { how: 'EIO' }, description: 'it fails with EIO' },
+    ENOSPC: { rank: 13, point: 'syscall', fields: { how: 'ENOSPC' }, description: 'it fails with ENOSPC' },
+  },
   docs: {
     does: 'Waits up to 5 s for the call. A node may end after an error, and is then started again.',
     proof: 'strace has seen the call.',

@@ -7,20 +7,21 @@ import { budgetOf } from '../core/history/properties.ts';
 import { NotSteadyError } from '../core/lab.ts';
 import { checkersOf } from '../core/run/judgement.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
+import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { Duration, parseText } from '../core/util/files.ts';
 import { UsageError } from '../core/util/usage-error.ts';
 import { CheckerCategories } from '../explore/checker-categories.ts';
 import { code, createEmptyScenario, writeFailure } from '../explore/written.ts';
-import type { FileStep, Frame } from '../explore/written.ts';
+import type { Frame } from '../explore/written.ts';
 import { linesOf, renderMap } from './map.ts';
 import { Player } from './player.ts';
 import type { PlayerOptions } from './player.ts';
-import { inWords, keyOf, stepOf } from './points.ts';
-import type { Trial } from './points.ts';
 import { State, Sweep } from './sweep.ts';
 import type { Finding } from './sweep.ts';
+import { getTrialKey, SweepVariants } from './trials.ts';
+import type { Trial } from './trials.ts';
 
 export interface SweepOptions extends PlayerOptions, SweepChoices {
   readonly seed: number;
@@ -49,6 +50,9 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
   const { nodes, signal, progress, resume, only, shard: { index, count } = { index: 1, count: 1 } } = options;
   const { name } = target;
   const earlier = resume === undefined ? null : readState(resume, name);
+  const variants = new SweepVariants(target.faults);
+  // This refuses a state with unknown variants before any trial runs.
+  for (const trial of earlier?.findings.flatMap(({ steps }) => steps) ?? []) variants.get(trial);
   const budgetMs =
     options.duration === undefined ? Infinity : Number(options.duration) || Duration.parse(options.duration);
   const emptyScenario = createEmptyScenario(target, frameOf(target, options, 0), { file: 'sweep', nodes });
@@ -68,8 +72,10 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     notes: [],
   };
   const latencyMs = budgetOf(emptyScenario.claims, 'latency') ?? 0;
-  const stepsOf = (trials: readonly Trial[]): readonly FileStep[] =>
-    trials.map((trial) => stepOf(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0, latencyMs));
+  const stepsOf = (trials: readonly Trial[]): readonly StepFields[] =>
+    trials.map((trial) =>
+      variants.toStep(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0, latencyMs),
+    );
   const inherited = Object.keys(state.outcomes).length;
   let running: Sweep | null = null;
   let leftovers: readonly string[];
@@ -80,8 +86,9 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     const frame = frameOf(target, options, state.slowestMs);
     running = new Sweep(state, {
       isOwn: (trial) =>
-        (only?.includes(trial.point.kind) ?? true) && crc32(keyOf(trial)) % count === index - 1,
+        (only?.includes(trial.point.kind) ?? true) && crc32(getTrialKey(trial)) % count === index - 1,
       categories,
+      variants,
       repeats: options.repeats ?? 5,
       failFast: options.failFast ?? false,
       budgetMs,
@@ -109,7 +116,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
   const builder = target.builderOf?.(nodes, 'containers') ?? null;
   const handBack = (finding: Finding): readonly string[] => {
     const steps = collapsed(stepsOf(finding.steps));
-    const script = { ...finding, steps, words: inWords(finding.steps) };
+    const script = { ...finding, steps, words: variants.describeTrials(finding.steps) };
     const inline = `steps: await lab.play(${code(steps)});`;
     if (options.out === null) return [inline];
     try {
@@ -132,6 +139,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
       : (running?.verdict ?? 'inconclusive');
   const map = {
     state,
+    variants,
     trials: running?.trials ?? [],
     verdict,
     problems: [
@@ -151,7 +159,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     verdict,
     findings: state.findings.map(({ checker, steps, repeated, foundAtMs }) => ({
       checker,
-      fault: inWords(steps),
+      fault: variants.describeTrials(steps),
       repeated,
       foundAtMs,
     })),
@@ -183,7 +191,7 @@ export function frameOf(
 }
 
 /** Equal steps become one with `times`. */
-function collapsed(steps: readonly FileStep[]): readonly FileStep[] {
+function collapsed(steps: readonly StepFields[]): readonly StepFields[] {
   const isOneKind = steps.length > 1 && new Set(steps.map(code)).size === 1;
   return isOneKind ? [{ ...steps[0], after: '0s', times: steps.length }] : steps;
 }

@@ -5,12 +5,13 @@ import { VERDICT_WORDS } from '../report/html/bilingual.ts';
 import { html } from '../report/html/markup.ts';
 import { renderPage } from '../report/html/page.ts';
 import { oneLine, table } from '../report/text.ts';
-import { inWords, keyOf } from './points.ts';
-import type { Trial } from './points.ts';
 import type { Finding, Outcome, State } from './sweep.ts';
+import { getTrialKey } from './trials.ts';
+import type { SweepVariants, Trial } from './trials.ts';
 
 export interface SweepMap {
   readonly state: State;
+  readonly variants: SweepVariants;
   readonly trials: readonly Trial[];
   readonly verdict: Verdict;
   readonly problems: readonly string[];
@@ -38,7 +39,7 @@ export function linesOf(map: SweepMap, handBack: (finding: Finding) => readonly 
     ),
   );
   const findings = map.state.findings.flatMap((finding) => [
-    oneLine(headlineOf(finding)),
+    oneLine(headlineOf(finding, map.variants)),
     ...[...detailsOf(finding), `report: ${finding.report}`, ...handBack(finding)].map(
       (line) => `  ${oneLine(line)}`,
     ),
@@ -58,7 +59,9 @@ export function renderMap(map: SweepMap, directory: string): string {
   const findings = state.findings.map(
     (finding) =>
       html`<section>
-        <h2><a href="${path.relative(directory, finding.report)}">${headlineOf(finding)}</a></h2>
+        <h2>
+          <a href="${path.relative(directory, finding.report)}">${headlineOf(finding, map.variants)}</a>
+        </h2>
         ${listOf(detailsOf(finding))}
       </section>`,
   );
@@ -95,7 +98,7 @@ export function renderMap(map: SweepMap, directory: string): string {
 }
 
 function tablesOf({ state, trials }: SweepMap) {
-  const own = new Set(trials.map(keyOf));
+  const own = new Set(trials.map(getTrialKey));
   return Array.from(
     Map.groupBy(trials, ({ point }) => point.kind),
     ([kind, all]) => {
@@ -106,7 +109,7 @@ function tablesOf({ state, trials }: SweepMap) {
       const cellOf = (key: string): Cell | null =>
         own.has(key) ? (state.outcomes[key] ?? 'not tried') : null;
       const rows = points.map(
-        (point) => [point.name, ways.map((way) => cellOf(keyOf({ point, way })))] as const,
+        (point) => [point.name, ways.map((way) => cellOf(getTrialKey({ point, way })))] as const,
       );
       return { head: [kind, ...ways], rows };
     },
@@ -128,9 +131,9 @@ function countOf(map: SweepMap): string {
   return `${held.length} of ${rows.length} points held; trials: ${counts.join(', ') || 'none'}`;
 }
 
-function headlineOf({ checker, steps, repeated, contrast }: Finding): string {
+function headlineOf({ checker, steps, repeated, contrast }: Finding, variants: SweepVariants): string {
   const other = contrast === null ? '' : `; ${contrast.failed} of ${contrast.of} if ${contrast.says}`;
-  return `${checker} fails ${repeated.failed} of ${repeated.of} times: ${inWords(steps)}${other}`;
+  return `${checker} fails ${repeated.failed} of ${repeated.of} times: ${variants.describeTrials(steps)}${other}`;
 }
 
 function detailsOf({ reasons, logged, alike }: Finding): readonly string[] {

@@ -14,6 +14,7 @@ import { scheduleOf } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { SharedCluster } from '../core/run/shared-cluster.ts';
 import { failedIn } from '../core/run/shrink.ts';
+import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { Duration } from '../core/util/files.ts';
@@ -21,7 +22,7 @@ import { poll } from '../core/util/poll.ts';
 import { REDACTED } from '../core/util/secrets.ts';
 import { toScenarioFields } from '../explore/written.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
-import type { FileStep, Frame } from '../explore/written.ts';
+import type { Frame } from '../explore/written.ts';
 import { runAndReport } from '../report/write.ts';
 import { OF_DATA } from '../workloads/adapter/index.ts';
 import { isCustom } from '../workloads/custom/history.ts';
@@ -103,7 +104,12 @@ export class Player {
   }
 
   /** Each step waits for the recovery and the calls of the one before. @param goesOn asked between the steps */
-  async play(given: readonly FileStep[], frame: Frame, seed: number, goesOn: () => boolean): Promise<Played> {
+  async play(
+    given: readonly StepFields[],
+    frame: Frame,
+    seed: number,
+    goesOn: () => boolean,
+  ): Promise<Played> {
     const outcomes: Played['outcomes'][number][] = [];
     /** by step: when the project had recovered from it */
     const ends: number[] = [];
@@ -161,7 +167,7 @@ export class Player {
   }
 
   async #run(
-    steps: readonly FileStep[],
+    steps: readonly StepFields[],
     frame: Frame,
     seed: number,
     act: (nemesis: Parameters<typeof play>[0], planned: readonly Step[]) => Promise<void>,

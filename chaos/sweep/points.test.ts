@@ -2,8 +2,10 @@ import { randomBytes } from 'node:crypto';
 import { callsIn } from '../backends/docker/strace.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
-import { messagePoints, servicePoints, stepOf, syscallPoints, trialsOf } from './points.ts';
+import { kill } from '../faults/kill.ts';
+import { messagePoints, servicePoints, syscallPoints } from './points.ts';
 import type { Heard } from './points.ts';
+import { SweepVariants } from './trials.ts';
 
 const NODES = ['api-1', 'api-2', 'db'];
 const SERVICES = new Map([
@@ -84,11 +86,31 @@ it('finds the calls on data files, with a pattern for the numbers in their names
 
 it('makes of each trial a step that a scenario takes', () => {
   const { points } = messagePoints([heard('HELLO', 0), heard('ping', 50)], LAYOUT);
-  const trials = trialsOf([...points, ...servicePoints(LAYOUT), ...syscallPoints('db', callsIn(TRACE))]);
+  const variants = new SweepVariants(BUILT_IN_FAULTS);
+  const trials = variants.createTrials([
+    ...points,
+    ...servicePoints(LAYOUT),
+    ...syscallPoints('db', callsIn(TRACE)),
+  ]);
   expect(trials).toHaveLength(2 * 5 + 2 * 5 + 3 * 3);
-  const source = JSON.stringify({ name: 'all', steps: trials.map((trial) => stepOf(trial, 0)) });
+  const source = JSON.stringify({ name: 'all', steps: trials.map((trial) => variants.toStep(trial, 0)) });
   const target = { layout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
   expect(readScenarioFile('all.yml', target, null, source).name).toBe('all');
+});
+
+it('tries the variants that a new kind of fault declares, after those with a rank', () => {
+  const sweepVariants = {
+    'cold-start': { point: 'service', description: 'it is rebooted', holdMs: 500 },
+  } as const;
+  const variants = new SweepVariants([{ ...kill, name: 'reboot', sweepVariants }, kill]);
+
+  const trials = variants.createTrials(servicePoints(LAYOUT)).filter(({ point }) => point.name === 'db');
+
+  expect(trials.map((trial) => variants.toStep(trial, 0))).toEqual([
+    { kill: 'db', for: '0s' },
+    { kill: 'db', for: '4s' },
+    { reboot: 'db', for: '0.5s' },
+  ]);
 });
 
 function heard(text: string, index: number): Heard {

@@ -1,13 +1,9 @@
-/**
- * The points of a project, and the trials that break each once. A point is a kind of message on a link, a system call
- * on a file, or a service. Each trial is a plain step of a scenario, so a finding can be played without the sweep.
- */
+/** The points of a project. A point is a kind of message on a link, a system call on a file, or a service. */
 import { z } from 'zod';
 import type { FileCall } from '../core/cluster.ts';
 import { TEST } from '../core/link.ts';
 import type { Link, Request } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
-import type { FileStep } from '../explore/written.ts';
 
 export const Point = z.strictObject({
   kind: z.enum(['message', 'syscall', 'service']),
@@ -19,75 +15,6 @@ export const Point = z.strictObject({
   aim: z.record(z.string(), z.unknown()),
 });
 export type Point = z.infer<typeof Point>;
-
-interface Way {
-  readonly of: Point['kind'];
-  readonly verb: string;
-  readonly fields?: object;
-  readonly forMs?: number;
-  /** completes "fails if …" */
-  readonly says: string;
-  /** the most similar fault; if that holds, the difference is the cause */
-  readonly contrast?: string;
-}
-
-/** The ways to break a point. Those that find most come first, in case the time runs out. */
-export const WAYS = {
-  'lose-answer': {
-    of: 'message',
-    verb: 'link',
-    fields: { lose: 'answer' },
-    says: 'its answer is lost',
-    contrast: 'lose',
-  },
-  lose: {
-    of: 'message',
-    verb: 'link',
-    fields: { lose: 'request' },
-    says: 'it is lost',
-    contrast: 'lose-answer',
-  },
-  kill: { of: 'service', verb: 'kill', says: 'it is killed' },
-  move: {
-    of: 'service',
-    verb: 'restart-elsewhere',
-    says: 'it comes back at another address',
-    contrast: 'kill',
-  },
-  reconnect: {
-    of: 'message',
-    verb: 'link',
-    fields: { lose: 'request', reconnection: true },
-    says: 'it is lost, and the reconnection too',
-    contrast: 'lose',
-  },
-  away: { of: 'service', verb: 'kill', forMs: 4_000, says: 'it is away for 4 s', contrast: 'kill' },
-  'kill-in': { of: 'syscall', verb: 'syscall', says: 'the node is killed in it' },
-  stop: { of: 'service', verb: 'stop', says: 'it is stopped' },
-  half: {
-    of: 'message',
-    verb: 'link',
-    fields: { lose: 'half-answer' },
-    says: 'half its answer arrives',
-    contrast: 'lose-answer',
-  },
-  freeze: { of: 'service', verb: 'freeze', forMs: 2_000, says: 'it is frozen for 2 s' },
-  stall: {
-    of: 'message',
-    verb: 'link',
-    fields: { delay: '10m', on: 'answer' },
-    forMs: 1_500,
-    says: 'its answer stalls',
-  },
-  EIO: { of: 'syscall', verb: 'syscall', fields: { how: 'EIO' }, says: 'it fails with EIO' },
-  ENOSPC: { of: 'syscall', verb: 'syscall', fields: { how: 'ENOSPC' }, says: 'it fails with ENOSPC' },
-} as const satisfies Record<string, Way>;
-type WayName = keyof typeof WAYS;
-
-export interface Trial {
-  readonly point: Point;
-  readonly way: WayName;
-}
 
 /** `isFresh`: it came after the lab had closed all connections. */
 export type Heard = Link & Request & { readonly isFresh: boolean };
@@ -104,38 +31,6 @@ const KINDS_MAX = 24;
 /** Ids and counters vary the size of encrypted messages. One that was heard less often will hardly recur. */
 const SIZE_HEARD_MIN = 3;
 const HTTP = /^([A-Z]+ \/[^\s?]*)\S* HTTP\/1/;
-
-export function trialsOf(points: readonly Point[]): readonly Trial[] {
-  return (Object.keys(WAYS) as WayName[]).flatMap((way) =>
-    points.flatMap((point) => (point.kind === WAYS[way].of ? { point, way } : [])),
-  );
-}
-
-export function keyOf({ point, way }: Trial): string {
-  return `${way} ${point.name}`;
-}
-
-export function contrastOf({ point, way }: Trial): Trial | null {
-  const { contrast }: Way = WAYS[way];
-  return contrast === undefined ? null : { point, way: contrast as WayName };
-}
-
-/**
- * @param waitMs how long a message may take to recur, beyond the seconds that each proof waits
- * @param latencyMs how long a call may take. A stall outlasts that, so it shows a missing timeout
- */
-export function stepOf({ point, way }: Trial, waitMs: number, latencyMs = 0): FileStep {
-  const { verb, fields, forMs = 0 }: Way = WAYS[way];
-  const ms = forMs + (point.kind === 'message' ? 2 * waitMs : 0) + (way === 'stall' ? latencyMs : 0);
-  return { [verb]: point.victim, ...point.aim, ...fields, for: `${ms / 1_000}s` };
-}
-
-export function inWords(trials: readonly Trial[]): string {
-  const [first] = trials;
-  if (first !== undefined && trials.length > 1 && trials.every((one) => keyOf(one) === keyOf(first)))
-    return `${inWords([first])}, ${trials.length} times`;
-  return trials.map(({ point, way }) => `[${point.name}] ${WAYS[way].says}`).join('; then ');
-}
 
 /** Replicas are alike, so the first stands for its service. */
 export function servicePoints({ services }: Layout): readonly Point[] {

@@ -2,13 +2,16 @@
 import { recovery } from '../compose/times.ts';
 import { staysUp } from '../core/stays-up.ts';
 import { CheckerCategories } from '../explore/checker-categories.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { callClaims } from '../workloads/calls.ts';
 import { linesOf } from './map.ts';
-import { inWords, keyOf } from './points.ts';
-import type { Point, Trial } from './points.ts';
+import type { Point } from './points.ts';
 import { Sweep } from './sweep.ts';
 import type { Played, State, SweepOptions } from './sweep.ts';
+import { getTrialKey, SweepVariants } from './trials.ts';
+import type { Trial } from './trials.ts';
 
+const variants = new SweepVariants(BUILT_IN_FAULTS);
 const POINTS = Array.from('abcdefghij', (name): Point => ({ kind: 'message', name, victim: 'db', aim: {} }));
 
 /** @param since the keys of the trials since the project's start, this one last. @returns the checker that breaks */
@@ -45,7 +48,9 @@ it('shrinks damage that builds up to the repetitions that it needs', async () =>
   const leak: Model = (since) =>
     since.filter((key) => /^lose [a-f]/.test(key)).length >= 5 ? 'recovery' : null;
   const { state } = await swept(leak, { failFast: true });
-  expect(state.findings.map(({ steps }) => inWords(steps))).toEqual(['[e] it is lost, 5 times']);
+  expect(state.findings.map(({ steps }) => variants.describeTrials(steps))).toEqual([
+    '[e] it is lost, 5 times',
+  ]);
 });
 
 it('makes a failure reliable that comes by chance, also if it shows only in the next trial', async () => {
@@ -62,7 +67,7 @@ it('shrinks a failure that needs two different trials', async () => {
   const both: Model = (since) =>
     since.includes('lose-answer b') && since.at(-1) === 'lose d' ? 'stays-up' : null;
   const { state } = await swept(both, { failFast: true });
-  expect(state.findings.map(({ steps }) => steps.map(keyOf))).toEqual([['lose-answer b', 'lose d']]);
+  expect(state.findings.map(({ steps }) => steps.map(getTrialKey))).toEqual([['lose-answer b', 'lose d']]);
 });
 
 it.each([
@@ -126,7 +131,7 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
   const play = async (trials: readonly Trial[]): Promise<Played> => {
     starts += Number(since.length === 0);
     const broken: (string | null)[] = [];
-    for (const key of trials.map(keyOf)) {
+    for (const key of trials.map(getTrialKey)) {
       if (broken.includes('recovery')) break;
       for (const list of [since, played]) list.push(key);
       broken.push(model(since));
@@ -157,6 +162,7 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
   const sweep = new Sweep(state, {
     ...fixed,
     categories,
+    variants,
     play,
     refresh,
     save: nothing,
@@ -164,6 +170,9 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
     ...options,
   });
   await sweep.run();
-  const lines = linesOf({ state, trials: sweep.trials, verdict: sweep.verdict, problems: [] }, () => []);
+  const lines = linesOf(
+    { state, variants, trials: sweep.trials, verdict: sweep.verdict, problems: [] },
+    () => [],
+  );
   return { sweep, state, played, starts, lines };
 }

@@ -7,8 +7,9 @@ import type { Verdict } from '../core/verdict.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
 import { Examiner, RELIABLE_SHARE, shareOf } from '../explore/examiner.ts';
 import type { Failure, Judged } from '../explore/examiner.ts';
-import { contrastOf, inWords, keyOf, Point, trialsOf, WAYS } from './points.ts';
-import type { Trial } from './points.ts';
+import { Point } from './points.ts';
+import { getTrialKey, Trial } from './trials.ts';
+import type { SweepVariants } from './trials.ts';
 
 /** What the sweep needs to know of one run. */
 export interface Played extends Judged {
@@ -36,9 +37,7 @@ const Count = z.strictObject({ failed: z.int(), of: z.int() });
 const Finding = z.strictObject({
   checker: z.string(),
   /** the fewest trials that break it */
-  steps: z
-    .array(z.strictObject({ point: Point, way: z.enum(Object.keys(WAYS) as (keyof typeof WAYS)[]) }))
-    .readonly(),
+  steps: z.array(Trial).readonly(),
   seed: z.int(),
   repeated: Count,
   contrast: Count.extend({ says: z.string() }).nullable(),
@@ -71,6 +70,7 @@ export type State = z.infer<typeof State>;
 export interface SweepOptions {
   /** the trials of this shard */
   readonly isOwn: (trial: Trial) => boolean;
+  readonly variants: SweepVariants;
   readonly categories: CheckerCategories;
   readonly repeats: number;
   readonly failFast: boolean;
@@ -109,15 +109,19 @@ export class Sweep {
   constructor(state: State, options: SweepOptions) {
     this.#state = state;
     this.#options = options;
-    this.#examiner = new Examiner({ ...options, inWords, attempt: (...given) => this.#playFresh(...given) });
-    this.trials = trialsOf(state.points).filter(options.isOwn);
+    this.#examiner = new Examiner({
+      ...options,
+      inWords: (trials) => this.#describe(trials),
+      attempt: (...given) => this.#playFresh(...given),
+    });
+    this.trials = options.variants.createTrials(state.points).filter(options.isOwn);
   }
 
   /** As in a gate, at least half of the trials must have proven something. */
   get verdict(): Verdict {
     if (this.#state.findings.length > 0) return 'fail';
     if (this.errors.length >= ERRORS_MAX) return 'error';
-    const held = this.trials.filter((trial) => this.#state.outcomes[keyOf(trial)] === 'held').length;
+    const held = this.trials.filter((trial) => this.#state.outcomes[getTrialKey(trial)] === 'held').length;
     return this.left.length === 0 && 2 * held >= Math.max(1, this.trials.length) ? 'pass' : 'inconclusive';
   }
 
@@ -144,7 +148,7 @@ export class Sweep {
       const settled = hasFailed
         ? played.outcomes.slice(0, played.isWhole ? played.blamed : 0)
         : played.outcomes;
-      for (const [i, outcome] of settled.entries()) outcomes[keyOf(batch[i] as Trial)] = outcome;
+      for (const [i, outcome] of settled.entries()) outcomes[getTrialKey(batch[i] as Trial)] = outcome;
       save();
       if (hasFailed) await this.#examine(batch.slice(0, played.outcomes.length), played);
       save();
@@ -157,7 +161,7 @@ export class Sweep {
 
   /** the trials without an outcome */
   get left(): readonly Trial[] {
-    return this.trials.filter((trial) => !Object.hasOwn(this.#state.outcomes, keyOf(trial)));
+    return this.trials.filter((trial) => !Object.hasOwn(this.#state.outcomes, getTrialKey(trial)));
   }
 
   async #examine(batch: readonly Trial[], played: Played): Promise<void> {
@@ -166,11 +170,11 @@ export class Sweep {
     const [checker = ''] = played.failed;
     const known = findings.find(({ cause }) => cause === causeOf(suspect, played));
     if (known !== undefined && (shareOf(known) >= RELIABLE_SHARE || known.alike.length >= RETRIES_MAX)) {
-      known.alike.push(keyOf(suspect));
-      return void (outcomes[keyOf(suspect)] = 'broke');
+      known.alike.push(getTrialKey(suspect));
+      return void (outcomes[getTrialKey(suspect)] = 'broke');
     }
     const foundAtMs = this.#options.now();
-    this.#options.progress(`${checker} broke: ${inWords([suspect])}`);
+    this.#options.progress(`${checker} broke: ${this.#describe([suspect])}`);
     // Each finding has its own seed, which names its files.
     const seed = (this.#state.seed + findings.length) % 2 ** 32;
     const found = { checker, steps: batch, seed, attempt: played, repeated: { failed: 0, of: 1 } };
@@ -179,12 +183,12 @@ export class Sweep {
     const isNoise = confirmed === null && known === undefined && mayBeNoise;
     if (isNoise || (confirmed?.checker ?? checker) !== checker)
       notes.push(
-        `${checker} broke at ${inWords([suspect])}, but not on a fresh project; see ${played.report}`,
+        `${checker} broke at ${this.#describe([suspect])}, but not on a fresh project; see ${played.report}`,
       );
-    if (isNoise) return void (outcomes[keyOf(suspect)] = 'held');
+    if (isNoise) return void (outcomes[getTrialKey(suspect)] = 'held');
     const { attempt, ...failure } = confirmed ?? { ...found, steps: batch.slice(0, played.blamed + 1) };
     const { reasons, logged, report } = attempt;
-    for (const trial of confirmed?.steps ?? [suspect]) outcomes[keyOf(trial)] = 'broke';
+    for (const trial of confirmed?.steps ?? [suspect]) outcomes[getTrialKey(trial)] = 'broke';
     const cause = causeOf(suspect, attempt);
     const finding = { ...failure, cause, reasons, logged, report, foundAtMs, contrast: null, alike: [] };
     const kept = this.#keep(finding, suspect);
@@ -200,10 +204,10 @@ export class Sweep {
       return finding;
     }
     if (shareOf(finding) <= shareOf(earlier)) {
-      earlier.alike.push(keyOf(suspect));
+      earlier.alike.push(getTrialKey(suspect));
       return null;
     }
-    const alike = [...earlier.alike, keyOf(earlier.steps.at(-1) as Trial)];
+    const alike = [...earlier.alike, getTrialKey(earlier.steps.at(-1) as Trial)];
     return Object.assign(earlier, finding, { seed: earlier.seed, alike });
   }
 
@@ -256,19 +260,23 @@ export class Sweep {
 
   /** @returns null unless the most similar fault always holds. So these runs can share a project */
   async #contrast({ steps, seed }: Broken): Promise<Finding['contrast']> {
-    const { play, repeats, progress } = this.#options;
-    const others = steps.flatMap((trial) => contrastOf(trial) ?? []);
+    const { play, repeats, progress, variants } = this.#options;
+    const others = steps.flatMap((trial) => variants.findContrast(trial) ?? []);
     const [first] = others;
-    if (first === undefined || new Set(steps.map(keyOf)).size > 1) return null;
+    if (first === undefined || new Set(steps.map(getTrialKey)).size > 1) return null;
     for (let run = 1; run <= repeats; run += 1) {
       const { failed, outcomes } = await play(others, seed);
       const holds = failed.length === 0 && outcomes.includes('held');
       progress(
-        `for contrast, ${run} of ${repeats}: ${inWords(others)}: ${holds ? 'holds' : 'does not hold'}`,
+        `for contrast, ${run} of ${repeats}: ${this.#describe(others)}: ${holds ? 'holds' : 'does not hold'}`,
       );
       if (!holds) return null;
     }
-    return { failed: 0, of: repeats, says: WAYS[first.way].says };
+    return { failed: 0, of: repeats, says: variants.get(first).description };
+  }
+
+  #describe(trials: readonly Trial[]): string {
+    return this.#options.variants.describeTrials(trials);
   }
 }
 

@@ -1,7 +1,15 @@
 /** The scenarios of the ledger: every single failure, a sample of them for the gate, and random faults. */
-import { drawFaults, oneOf, ScenarioUnsupportedError, scheduled, shuffled, split } from 'aethel-chaos/plugin';
+import {
+  drawRandomSteps,
+  oneOf,
+  ScenarioUnsupportedError,
+  scheduled,
+  shuffled,
+  split,
+} from 'aethel-chaos/plugin';
 import type { PlanContext, Planned, StepBody } from 'aethel-chaos/plugin';
 import { onLungs } from '../cluster/lungs.ts';
+import { LATTICE_FAULTS } from '../faults/index.ts';
 import { layoutOf, LEDGER_NODES_MIN, sidesOf } from '../ledger/layout.ts';
 
 type Failure = StepBody & Pick<Planned, 'holdMs'>;
@@ -41,7 +49,8 @@ export const ledgerRandom = scheduled({
     const { random, layout, supports } = context;
     const { witnesses, processes } = layoutOf(layout.nodes);
     const { sites, processes: stops } = singleFailures(context);
-    const rounds = [...Map.groupBy(drawFaults(context, ['p2p', 'http']), ({ round }) => round).values()];
+    const steps = drawRandomSteps(context, LATTICE_FAULTS, ['p2p', 'http']);
+    const rounds = [...Map.groupBy(steps, ({ round }) => round).values()];
     // Every second round aims at the ledger, and stops a process on top of a failure of the nodes.
     return rounds.flatMap((drawn, i): readonly Planned[] => {
       const [{ round, at, holdMs } = { at: 0, holdMs: 0 }] = drawn;

@@ -1,5 +1,6 @@
 /** Random faults drawn from a seed, for any duration, under many writes. */
-import { drawFaults, scheduled } from 'aethel-chaos/plugin';
+import { drawRandomSteps, scheduled } from 'aethel-chaos/plugin';
+import { LATTICE_FAULTS } from '../faults/index.ts';
 
 export const random = scheduled({
   name: 'random',
@@ -12,5 +13,5 @@ export const random = scheduled({
       bulk: { everyMs: 1_000, size: 2 },
     },
   },
-  steps: (cast) => drawFaults(cast, ['p2p', 'p2p', 'http']),
+  steps: (context) => drawRandomSteps(context, LATTICE_FAULTS, ['p2p', 'p2p', 'http']),
 });

@@ -9,7 +9,8 @@ import { schemaOf } from '../../chaos/compose/schema.ts';
 import { readGate } from '../../chaos/compose/scenarios.ts';
 import { readDescription } from '../../chaos/compose/target.ts';
 import type { Description } from '../../chaos/compose/target.ts';
-import { keyOf, trialsOf } from '../../chaos/sweep/points.ts';
+import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
+import { getTrialKey, SweepVariants } from '../../chaos/sweep/trials.ts';
 import { State } from '../../chaos/sweep/sweep.ts';
 import { fixture, frozen } from './fixtures.ts';
 
@@ -29,7 +30,8 @@ it('reads the schedule of 2.0 for a replay', () => {
 
 it('knows which trials a sweep of 2.0 has played', () => {
   const { points, outcomes } = State.parse(frozen('sweep.json', '2.0'));
-  expect(trialsOf(points).filter((trial) => keyOf(trial) in outcomes)).toHaveLength(6);
+  const trials = new SweepVariants(BUILT_IN_FAULTS).createTrials(points);
+  expect(trials.filter((trial) => getTrialKey(trial) in outcomes)).toHaveLength(6);
 });
 
 it('refuses the target of 1.0, and names the line and the key that replaces `experiment`', async () => {

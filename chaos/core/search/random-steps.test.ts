@@ -1,0 +1,76 @@
+import { BUILT_IN_FAULTS } from '../../faults/index.ts';
+import { ScenarioUnsupportedError } from '../lab.ts';
+import { endOf, roundsOf, specsOf } from '../nemesis/schedule.ts';
+import type { Schedule } from '../nemesis/schedule.ts';
+import type { ScheduleOptions } from '../scenario/scenario.ts';
+import { scheduled } from '../scenario/scheduled.ts';
+import { drawRandomSteps } from './random-steps.ts';
+
+const HOUR_MS = 3_600_000;
+
+it('draws faults of links, processes, disks and names, but none that destroys data', () => {
+  const kinds = new Set(specsOf(drawSchedule(5)).map(({ kind }) => kind));
+
+  expect([...kinds].toSorted()).toEqual([
+    'disk-full',
+    'dns',
+    'freeze',
+    'kill',
+    'latency',
+    'loss',
+    'partition',
+    'restart',
+    'restart-elsewhere',
+    'stop',
+  ]);
+});
+
+it('overlaps only a partition with a signal to one node', () => {
+  const overlaps = roundsOf(drawSchedule(5)).filter((steps) => steps.length > 1);
+
+  expect(overlaps.length).toBeGreaterThan(0);
+  for (const steps of overlaps) {
+    expect(specsOf({ steps })).toMatchObject([
+      { kind: 'partition' },
+      { kind: expect.stringMatching(/^(kill|stop|freeze|restart)$/), nodes: [expect.any(String)] },
+    ]);
+    const [partitionEnd = 0, signalEnd = 0] = steps.map(endOf);
+    expect(signalEnd).toBeLessThan(partitionEnd);
+  }
+});
+
+it('begins with different faults for different seeds', () => {
+  const schedules = Array.from({ length: 20 }, (_, seed) => drawSchedule(5, { seed, durationMs: 20_000 }));
+
+  expect(new Set(schedules.map((schedule) => specsOf(schedule)[0]?.kind)).size).toBeGreaterThan(3);
+});
+
+it.each([1, 2, 3])('fills the duration on %i nodes, which do not fit every fault', (nodeCount) => {
+  const rounds = roundsOf(drawSchedule(nodeCount));
+  const totalMs = rounds.reduce((sum, steps) => sum + Math.max(...steps.map(endOf)), 0);
+
+  expect(totalMs).toBeGreaterThan(0.99 * HOUR_MS);
+  expect(totalMs).toBeLessThanOrEqual(HOUR_MS);
+});
+
+it('is unsupported on a cluster that supports no fault', () => {
+  expect(() => drawSchedule(5, { supports: () => 'no' })).toThrow(ScenarioUnsupportedError);
+});
+
+function drawSchedule(nodeCount: number, options: Partial<ScheduleOptions> = {}): Schedule {
+  const nodes = Array.from({ length: nodeCount }, (_, i) => `db-${i + 1}`);
+  const layout = { nodes, servers: nodes, services: new Map([['db', nodes]]), ports: ['peer'] };
+  const scenario = scheduled({
+    name: 'random',
+    says: '',
+    steps: (context) => drawRandomSteps(context, BUILT_IN_FAULTS, ['peer']),
+  });
+  return scenario.schedule({
+    layout,
+    seed: 1,
+    rounds: 1,
+    durationMs: HOUR_MS,
+    supports: () => null,
+    ...options,
+  });
+}

@@ -1,0 +1,77 @@
+/** The steps of the scenario `random`: one long run on one cluster, with the faults that the generator draws. */
+import type { FaultKind } from '../fault-kind.ts';
+import { ScenarioUnsupportedError } from '../lab.ts';
+import { endOf } from '../nemesis/schedule.ts';
+import { fileStep, plannedOf } from '../scenario/file-step.ts';
+import type { PlanContext, Planned } from '../scenario/scheduled.ts';
+import { verbsOf } from '../scenario/verbs.ts';
+import { shuffled } from '../util/seeded.ts';
+import { FaultGenerator } from './generator.ts';
+import type { DrawnFault } from './generator.ts';
+
+const DEFAULT_DURATION_MS = 60_000;
+
+/**
+ * Draws one round after the other, and leaves out the faults that the cluster does not support. Without the recoveries
+ * between them, all rounds end within the run's duration.
+ *
+ * @param peerPorts the roles of ports that a partition may cut alone. The nodes must use them with each other
+ * @throws ScenarioUnsupportedError if the cluster supports none of the faults
+ */
+export function drawRandomSteps(
+  context: PlanContext,
+  kinds: readonly FaultKind[],
+  peerPorts: readonly string[] = [],
+): readonly Planned[] {
+  const generator = new FaultGenerator(kinds, { purpose: 'random', peerPorts });
+  const stepSchema = fileStep(verbsOf({ faults: kinds, workloads: [] }), context.layout);
+  const planIfSupported = (faults: readonly DrawnFault[]): readonly Planned[] => {
+    try {
+      const fileSteps = generator.toSteps(faults).map((step) => stepSchema.parse(step));
+      return takeSupported(plannedOf(fileSteps, context), context);
+    } catch (error) {
+      if (error instanceof ScenarioUnsupportedError) return [];
+      throw error;
+    }
+  };
+
+  // Without the shuffling, every short run would have the same faults.
+  let choices = shuffled(generator.listChoices(context.layout), context.random);
+  let remainingMs = context.durationMs ?? DEFAULT_DURATION_MS;
+  const drawn: DrawnFault[] = [];
+  const steps: Planned[] = [];
+  while (choices.length > 0) {
+    const faults = generator.drawRounds(choices, drawn, context.random);
+    drawn.push(...faults);
+
+    for (const first of faults.filter(({ moment }) => moment === 'calm')) {
+      const overlapping = faults.filter((other) => isProvableWithin(first, other, generator));
+      const planned = planIfSupported([first, ...overlapping]);
+      if (planned.length === 0) {
+        choices = choices.filter(({ kind, who }) => kind !== first.kind || who !== first.who);
+        continue;
+      }
+
+      if (endOf(first) > remainingMs) return steps;
+      remainingMs -= endOf(first);
+      const round = (steps.at(-1)?.round ?? 0) + 1;
+      steps.push(...planned.map((step) => ({ ...step, round })));
+    }
+  }
+  throw new ScenarioUnsupportedError('this backend supports none of the faults');
+}
+
+/**
+ * One unproven fault makes the whole run inconclusive. So the only overlap is a fault of a single node's process in the
+ * middle of a partition, which has stopped packets by then.
+ */
+function isProvableWithin(first: DrawnFault, other: DrawnFault, generator: FaultGenerator): boolean {
+  const isWithin = other.round === first.round && other.moment === 'overlap' && endOf(other) < endOf(first);
+  return isWithin && generator.isPartition(first) && generator.isSignal(other) && other.who !== 'all';
+}
+
+/** Returns the steps before the first one that the cluster does not support. */
+function takeSupported(steps: readonly Planned[], { supports }: PlanContext): readonly Planned[] {
+  const firstUnsupported = steps.findIndex((step) => 'spec' in step && supports(step.spec) !== null);
+  return firstUnsupported === -1 ? steps : steps.slice(0, firstUnsupported);
+}
