@@ -11,7 +11,7 @@ export { LimitExceededError, NotSteadyError, ScenarioUnsupportedError, type Lab 
 export type { Run } from './core/run/results.ts';
 export { newRunId } from './core/run/run-directory.ts';
 export type { RunOptions } from './core/run/run.ts';
-export { failedIn } from './core/run/shrink.ts';
+export { failedIn } from './core/run/results.ts';
 export type { GateEntry, ScenarioSummarizer, ScenarioSummary, Target } from './core/target.ts';
 export { performPack } from './pack/commands.ts';
 export { KEY_FILE } from './pack/key.ts';

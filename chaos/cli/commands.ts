@@ -28,7 +28,8 @@ import { scheduleOf } from '../core/run/run.ts';
 import type { ProgressOptions } from '../report/progress.ts';
 import { isFinal, runAndReport, runGateAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { failedIn, shrinkRun } from '../core/run/shrink.ts';
+import { failedIn } from '../core/run/results.ts';
+import { shrinkRun } from '../core/search/shrink-run.ts';
 import { addToJson } from '../core/util/json-output.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
@@ -235,11 +236,12 @@ async function performShrink(command: ShrinkCommand, signal: AbortSignal): Promi
   };
   const shrunk = await shrinkRun({ ...options, failed, runsMax: command.runs }, runAndReport);
   print(
-    `reduced ${scheduleOf(options).steps.length} steps to ${shrunk.schedule.steps.length}, in ${shrunk.runs} runs`,
+    `reduced ${scheduleOf(options).steps.length} steps to ${shrunk.steps.length}, in ${shrunk.runs.length} runs`,
   );
-  const exitCode = toldShrunk(shrunk.smallest !== null, shrunk.errors);
+  const errors = shrunk.runs.filter((run) => run.results.verdict === 'error');
+  const exitCode = toldShrunk(shrunk.smallest !== null, errors);
   if (shrunk.smallest === null) return exitCode;
-  for (const step of shrunk.schedule.steps) print(`  ${oneLine(JSON.stringify(step))}`);
+  for (const step of shrunk.steps) print(`  ${oneLine(JSON.stringify(step))}`);
   const smallest = oneLine(path.relative(process.cwd(), shrunk.smallest.directory));
   print(`${PROGRAM} replay ${smallest} --target ${command.target}`);
   return exitCode;

@@ -13,7 +13,7 @@ import { checkersOf } from '../core/run/judgement.ts';
 import { FILES, newRunId } from '../core/run/run-directory.ts';
 import { runAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
-import { failedIn } from '../core/run/shrink.ts';
+import { failedIn } from '../core/run/results.ts';
 import type { Target } from '../core/target.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import { CheckerCategories } from './checker-categories.ts';

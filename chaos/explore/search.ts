@@ -8,8 +8,8 @@ import type { Verdict } from '../core/verdict.ts';
 import type { CheckerCategories } from './checker-categories.ts';
 import { describeFaults } from '../core/search/generator.ts';
 import type { DrawnFault, FaultChoice, FaultGenerator } from '../core/search/generator.ts';
-import { Examiner, RELIABLE_SHARE, shareOf } from './examiner.ts';
-import type { Failure as Examined, Judged } from './examiner.ts';
+import { FailureReproducer, RELIABLE_SHARE, shareOf } from '../core/search/reproducer.ts';
+import type { Failure as ReproducedFailure, Judged } from '../core/search/reproducer.ts';
 
 /** What the search needs to know of one run. */
 export interface Attempt extends Judged {
@@ -38,7 +38,7 @@ export interface SearchOptions {
   readonly progress: (line: string) => void;
 }
 
-export interface Failure extends Examined<DrawnFault, Attempt> {
+export interface Failure extends ReproducedFailure<DrawnFault, Attempt> {
   readonly foundAtMs: number;
 }
 
@@ -51,11 +51,11 @@ export class Search {
   readonly #deferred: Failure[] = [];
   #best: Failure | null = null;
   readonly #options: SearchOptions;
-  readonly #examiner: Examiner<DrawnFault, Attempt>;
+  readonly #reproducer: FailureReproducer<DrawnFault, Attempt>;
 
   constructor(options: SearchOptions) {
     this.#options = options;
-    this.#examiner = new Examiner({ ...options, inWords: describeFaults });
+    this.#reproducer = new FailureReproducer({ ...options, describe: describeFaults });
   }
 
   /** The best one so far, also after an interruption. */
@@ -113,14 +113,14 @@ export class Search {
   /** @returns whether it repeats reliably */
   async #examine(found: Failure): Promise<boolean> {
     this.#best ??= found;
-    const examiner = this.#examiner;
+    const reproducer = this.#reproducer;
     // Most failures need one fault, and such runs are the shortest.
     const singles = found.steps.filter(({ moment }) => moment === 'calm');
     const mayBeNoise = this.#options.categories.mayBeNoise(found.checker);
-    const isOnce = mayBeNoise && (await examiner.failing(found, 'once more')) === null;
+    const isOnce = mayBeNoise && (await reproducer.failing(found, 'once more')) === null;
     const failure = isOnce
       ? { ...found, repeated: { failed: 0, of: 1 } }
-      : await examiner.repeat(await examiner.shrink(found, singles));
+      : await reproducer.repeat(await reproducer.shrink(found, { singles }));
     if (this.#best === found || shareOf(failure) > shareOf(this.#best)) this.#best = failure;
     return shareOf(failure) >= RELIABLE_SHARE;
   }

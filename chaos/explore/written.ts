@@ -8,7 +8,7 @@ import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { readText } from '../core/util/files.ts';
 import { Secrets } from '../core/util/secrets.ts';
-import type { Failure } from './examiner.ts';
+import type { Failure } from '../core/search/reproducer.ts';
 
 /** The fields of a scenario file that are the same in all runs of a search. */
 export interface Frame {

@@ -13,7 +13,7 @@ import { FILES } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { SharedCluster } from '../core/run/shared-cluster.ts';
-import { failedIn } from '../core/run/shrink.ts';
+import { failedIn } from '../core/run/results.ts';
 import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
 import { errorMessage } from '../core/util/error-message.ts';

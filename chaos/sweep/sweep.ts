@@ -5,8 +5,8 @@
 import { z } from 'zod';
 import type { Verdict } from '../core/verdict.ts';
 import type { CheckerCategories } from '../explore/checker-categories.ts';
-import { Examiner, RELIABLE_SHARE, shareOf } from '../explore/examiner.ts';
-import type { Failure, Judged } from '../explore/examiner.ts';
+import { FailureReproducer, RELIABLE_SHARE, shareOf } from '../core/search/reproducer.ts';
+import type { Failure, Judged } from '../core/search/reproducer.ts';
 import { Point } from './points.ts';
 import { getTrialKey, Trial } from './trials.ts';
 import type { SweepVariants } from './trials.ts';
@@ -103,15 +103,15 @@ export class Sweep {
   readonly trials: readonly Trial[];
   readonly #state: State;
   readonly #options: SweepOptions;
-  readonly #examiner: Examiner<Trial, Played>;
+  readonly #reproducer: FailureReproducer<Trial, Played>;
 
   /** @param state is changed in place */
   constructor(state: State, options: SweepOptions) {
     this.#state = state;
     this.#options = options;
-    this.#examiner = new Examiner({
+    this.#reproducer = new FailureReproducer({
       ...options,
-      inWords: (trials) => this.#describe(trials),
+      describe: (trials) => this.#describe(trials),
       attempt: (...given) => this.#playFresh(...given),
     });
     this.trials = options.variants.createTrials(state.points).filter(options.isOwn);
@@ -215,7 +215,7 @@ export class Sweep {
   async #confirm(found: Broken, suspect: Trial): Promise<Broken | null> {
     let best: Broken | null = null;
     for await (const candidate of this.#candidates(found, suspect)) {
-      const repeated = await this.#examiner.repeat(candidate);
+      const repeated = await this.#reproducer.repeat(candidate);
       if (best === null || shareOf(repeated) > shareOf(best)) best = repeated;
       if (shareOf(best) === 1) break;
     }
@@ -230,7 +230,7 @@ export class Sweep {
     if (alone !== null || failsInARow || found.steps.length === 1) return;
     const whole = await this.#failing(found, found.steps);
     if (whole === null) return;
-    const fewest = await this.#examiner.shrink(whole);
+    const fewest = await this.#reproducer.shrink(whole);
     yield fewest;
     if (fewest.steps.length === 1) yield* this.#inARow(found, fewest.steps[0] as Trial);
   }
@@ -248,7 +248,7 @@ export class Sweep {
 
   /** @returns null unless a claim breaks, which need not be the one that did at first */
   async #failing(found: Broken, steps: readonly Trial[]): Promise<Broken | null> {
-    const attempt = await this.#examiner.play({ ...found, steps }, 'on a fresh project');
+    const attempt = await this.#reproducer.play({ ...found, steps }, 'on a fresh project');
     const [checker] = attempt.failed;
     return checker === undefined ? null : { ...found, checker, attempt, steps };
   }

@@ -1,9 +1,28 @@
 import { isolate } from '../grudges.ts';
-import { withLeader } from './schedule.ts';
+import fc from 'fast-check';
+import { scheduleOf } from '../../../test/support/lab/small-schedule.ts';
+import { withLeader, Schedule } from './schedule.ts';
 
 it('cuts the real leader off, also from services that are no nodes', () => {
   const cutOf = (node: string) =>
     ({ kind: 'partition', grudges: isolate(['a', 'b', 'c'], node), how: 'drop', isolated: [node] }) as const;
   const step = { id: 0, at: 0, holdMs: 1_000, do: 'fault', leader: 'a' } as const;
   expect(withLeader({ ...step, spec: cutOf('a') }, 'b')).toEqual({ ...step, spec: cutOf('b') });
+});
+
+describe('a schedule in a file', () => {
+  it('is read as it was written, or refused', () => {
+    const schedule = scheduleOf([
+      { id: 0, at: 0, holdMs: 100, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } },
+      { id: 1, at: 5, holdMs: 1, do: 'action', action: 'force', nodes: ['node2'], fields: { mode: 'HTTP' } },
+    ]);
+    expect(Schedule.parse(JSON.parse(JSON.stringify(schedule)))).toEqual(schedule);
+    for (const spoiled of [
+      { ...schedule, version: 2 },
+      { ...schedule, extra: 1 },
+      { ...schedule, nodes: [] },
+    ])
+      expect(Schedule.safeParse(spoiled).success).toBe(false);
+    fc.assert(fc.property(fc.jsonValue(), (value) => void Schedule.safeParse(value)));
+  });
 });

@@ -312,3 +312,8 @@ export interface Gate {
   readonly checkers: readonly Pick<Checker, 'name' | 'claim' | 'promises'>[];
   readonly directory: string;
 }
+
+/** The names of the checkers that failed. */
+export function failedIn({ checks }: Pick<Results, 'checks'>): readonly string[] {
+  return checks.flatMap(({ verdict, checker }) => (verdict === 'fail' ? checker : []));
+}

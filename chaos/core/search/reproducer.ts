@@ -1,6 +1,6 @@
-/** What `explore` and `sweep` do with a failure: play it again, shrink it, and count its repeats. */
-import { ddmin } from '../core/util/ddmin.ts';
-import type { Verdict } from '../core/verdict.ts';
+/** What `explore`, `sweep` and `shrink` do with a failure: run it again, shrink it, and count its repeats. */
+import { ddmin } from '../util/ddmin.ts';
+import type { Verdict } from '../verdict.ts';
 
 export interface Judged {
   readonly verdict: Verdict;
@@ -18,40 +18,66 @@ export interface Failure<Step, Attempt> {
   readonly repeated: { readonly failed: number; readonly of: number };
 }
 
-export interface ExaminerOptions<Step, Attempt> {
+export interface ReproducerOptions<Step, Attempt> {
   readonly repeats: number;
   /** Throws when it is interrupted. */
   readonly attempt: (steps: readonly Step[], seed: number) => Promise<Attempt>;
-  readonly inWords: (steps: readonly Step[]) => string;
+  readonly describe: (steps: readonly Step[]) => string;
   readonly progress: (line: string) => void;
+}
+
+export interface ShrinkOptions<Step> {
+  /** Steps that are tried alone first, because most failures need only one fault. */
+  readonly singles?: readonly Step[];
+  /**
+   * Returns a shorter version of a step, or null if the step is short enough. Default: steps keep their lengths,
+   * because the shortest fault that fails would fail only now and then.
+   */
+  readonly shorten?: (step: Step) => Step | null;
+  /** Default: no limit. */
+  readonly runsMax?: number;
 }
 
 export const RELIABLE_SHARE = 0.8;
 /** Characters of the steps in a line of progress. */
 const SHOWN_MAX = 300;
 
-export class Examiner<Step, Attempt extends Judged> {
-  readonly #options: ExaminerOptions<Step, Attempt>;
+export class FailureReproducer<Step, Attempt extends Judged> {
+  readonly #options: ReproducerOptions<Step, Attempt>;
 
-  constructor(options: ExaminerOptions<Step, Attempt>) {
+  constructor(options: ReproducerOptions<Step, Attempt>) {
     this.#options = options;
   }
 
-  /** Faults keep their lengths: the shortest one that fails would fail only now and then. @param singles tried first */
-  async shrink<F extends Failure<Step, Attempt>>(found: F, singles: readonly Step[] = []): Promise<F> {
-    const { inWords } = this.#options;
+  /** Returns the failure with the fewest steps with which its checker still fails. */
+  async shrink<F extends Failure<Step, Attempt>>(found: F, options: ShrinkOptions<Step> = {}): Promise<F> {
+    const { singles = [], shorten, runsMax = Infinity } = options;
     let best = found;
-    const played = new Set([inWords([]), inWords(found.steps)]);
-    const accept = async (steps: readonly Step[]): Promise<boolean> => {
-      if (played.has(inWords(steps))) return false;
-      played.add(inWords(steps));
+    let runs = 0;
+    const tried = new Set([JSON.stringify([]), JSON.stringify(found.steps)]);
+    const keepIfFailing = async (steps: readonly Step[]): Promise<boolean> => {
+      const key = JSON.stringify(steps);
+      if (tried.has(key) || runs >= runsMax) return false;
+      tried.add(key);
+      runs += 1;
+
       const attempt = await this.failing({ ...best, steps }, 'shrinking');
       if (attempt !== null) best = { ...best, steps, attempt };
       return attempt !== null;
     };
-    for (const step of singles) if (await accept([step])) return best;
+
+    for (const step of singles) if (await keepIfFailing([step])) return best;
+
     const candidates = ddmin(() => best.steps);
-    for (let next = candidates.next(); next.done !== true;) next = candidates.next(await accept(next.value));
+    let candidate = candidates.next();
+    while (candidate.done !== true) candidate = candidates.next(await keepIfFailing(candidate.value));
+
+    if (shorten === undefined) return best;
+    for (const [index, step] of best.steps.entries()) {
+      let shorter = shorten(step);
+      while (shorter !== null && (await keepIfFailing(best.steps.with(index, shorter))))
+        shorter = shorten(shorter);
+    }
     return best;
   }
 
@@ -74,11 +100,11 @@ export class Examiner<Step, Attempt extends Judged> {
 
   /** Plays the steps once, and says what breaks. */
   async play({ steps, seed }: Failure<Step, Attempt>, phase: string): Promise<Attempt> {
-    const { inWords, progress } = this.#options;
+    const { describe, progress } = this.#options;
     const attempt = await this.#options.attempt(steps, seed);
     const { failed, verdict } = attempt;
     const outcome = failed.length > 0 ? `breaks ${failed.join(', ')}` : `no (${verdict})`;
-    progress(`${phase}: ${inWords(steps).slice(0, SHOWN_MAX)}: ${outcome}`);
+    progress(`${phase}: ${describe(steps).slice(0, SHOWN_MAX)}: ${outcome}`);
     return attempt;
   }
 }

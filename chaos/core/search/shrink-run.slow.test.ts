@@ -3,8 +3,8 @@ import { judged } from '../checker.ts';
 import { isolate } from '../grudges.ts';
 import { LATTICE } from '../../../gate/target.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
-import { run } from './run.ts';
-import { shrinkRun } from './shrink.ts';
+import { run } from '../run/run.ts';
+import { shrinkRun } from './shrink-run.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
 import { FAULT } from '../history/events.ts';
 
@@ -38,7 +38,7 @@ it('a failed run becomes the one fault that fails it', async () => {
     { id: 1, at: 4_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node2'] } },
     { id: 2, at: 9_000, holdMs: HOLD_MS, do: 'fault', spec: { kind: 'kill', nodes: ['node3'] } },
   ]);
-  const { schedule: smallest, runs } = await shrinkRun(
+  const { steps, runs } = await shrinkRun(
     {
       target: {
         ...LATTICE,
@@ -61,7 +61,7 @@ it('a failed run becomes the one fault that fails it', async () => {
     },
     run,
   );
-  expect(smallest.steps.map(({ id }) => id)).toEqual([1]);
-  expect(smallest.steps[0]?.holdMs).toBeLessThan(HOLD_MS);
-  expect(runs).toBeLessThanOrEqual(12);
+  expect(steps.map(({ id }) => id)).toEqual([1]);
+  expect(steps[0]?.holdMs).toBeLessThan(HOLD_MS);
+  expect(runs.length).toBeLessThanOrEqual(12);
 }, 120_000);

@@ -1,0 +1,64 @@
+import fc from 'fast-check';
+import { FailureReproducer } from './reproducer.ts';
+import type { Judged, ShrinkOptions } from './reproducer.ts';
+
+const FAILED: Judged = { verdict: 'fail', failed: ['safe'] };
+const PASSED: Judged = { verdict: 'pass', failed: [] };
+
+describe('a failure', () => {
+  it('shrinks to the steps that it needs', async () => {
+    const { steps } = await shrink(
+      countTo(20),
+      (candidate) => candidate.includes(3) && candidate.includes(17),
+    );
+
+    expect(steps).toEqual([3, 17]);
+  });
+
+  it('shrinks to the length that it needs, but only if steps may be shortened', async () => {
+    const hasLongStep = (lengths: readonly number[]): boolean => lengths.some((ms) => ms >= 3_000);
+
+    expect((await shrink([16_000], hasLongStep, { shorten: (ms) => ms / 2 })).steps).toEqual([4_000]);
+    expect(await shrink([16_000], hasLongStep)).toEqual({ steps: [16_000], runs: 0 });
+  });
+
+  it('still fails after the shrinking, which keeps to its number of runs', async () => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.uniqueArray(fc.nat(15), { maxLength: 4 }),
+        fc.integer({ min: 1, max: 60 }),
+        async (needed, runsMax) => {
+          const fails = (steps: readonly number[]): boolean => needed.every((step) => steps.includes(step));
+          const { steps, runs } = await shrink(countTo(16), fails, { runsMax });
+          expect(fails(steps)).toBe(true);
+          expect(runs).toBeLessThanOrEqual(runsMax);
+        },
+      ),
+    );
+  });
+});
+
+async function shrink(
+  steps: readonly number[],
+  fails: (steps: readonly number[]) => boolean,
+  options: ShrinkOptions<number> = {},
+): Promise<{ steps: readonly number[]; runs: number }> {
+  let runs = 0;
+  const attempt = async (candidate: readonly number[]): Promise<Judged> => {
+    runs += 1;
+    return fails(candidate) ? FAILED : PASSED;
+  };
+  const reproducer = new FailureReproducer({
+    repeats: 0,
+    attempt,
+    describe: String,
+    progress: () => undefined,
+  });
+  const found = { checker: 'safe', steps, seed: 1, attempt: FAILED, repeated: { failed: 0, of: 0 } };
+  const shrunk = await reproducer.shrink(found, options);
+  return { steps: shrunk.steps, runs };
+}
+
+function countTo(length: number): readonly number[] {
+  return Array.from({ length }, (_, i) => i);
+}
