@@ -99,8 +99,10 @@ module.exports = {
       from: { path: '^chaos/api/', pathNot: TESTS },
       to: {
         dependencyTypesNot: ['core'],
-        pathNot:
+        pathNot: [
           '^chaos/(api/|core/util/program\\.ts$|workloads/(adapter/adapter-types|custom/(host|types))\\.ts$)',
+          'node_modules/birpc/',
+        ],
       },
     },
     ...LAB_LEVELS.map((level, i) => ({

@@ -4,9 +4,11 @@
  */
 import { cpSync, globSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import type { BuildOptions } from 'esbuild';
 import manifest from '../chaos/package.json' with { type: 'json' };
+import { noticeOf } from './licences.ts';
 import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
 
 const PAGES = ['chaos/README.md', 'docs/reference/{targets,scenarios,faults,sweep,lab-*}.md'];
@@ -21,7 +23,15 @@ const FILES = {
   'faults.Dockerfile': 'chaos/backends/docker/faults.Dockerfile',
 };
 
-const BUNDLE: BuildOptions = { absWorkingDir: ROOT, bundle: true, packages: 'external', platform: 'node' };
+/** These are inlined. birpc is only an ES module, which the API could not require under jest. */
+const BUNDLED_PACKAGES = ['birpc'];
+
+const BUNDLE: BuildOptions = {
+  absWorkingDir: ROOT,
+  bundle: true,
+  external: Object.keys(manifest.dependencies),
+  platform: 'node',
+};
 
 export async function packLab(job: Job): Promise<void> {
   const { directory } = job;
@@ -31,6 +41,8 @@ export async function packLab(job: Job): Promise<void> {
   copyPages(globSync(PAGES, { cwd: ROOT }), directory);
   for (const [name, source] of Object.entries(FILES))
     cpSync(path.join(ROOT, source), path.join(directory, name), { recursive: true });
+  const bundled = BUNDLED_PACKAGES.map((name) => fileURLToPath(new URL('.', import.meta.resolve(`${name}/package.json`))));
+  writeFileSync(path.join(directory, 'NOTICE'), noticeOf(bundled));
   await writeSchemas(path.join(directory, 'schemas'));
 
   // The workspace exports its sources. As in pnpm and Yarn, `publishConfig` has the fields that differ in the tarball.

@@ -6,11 +6,14 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { createBirpc } from 'birpc';
+import type { BirpcReturn } from 'birpc';
 import { whyNodeIsTooOld } from '../core/util/program.ts';
 import { hostOf, UNENDED } from '../workloads/custom/host.ts';
-import type { Invocation, Invoke } from '../workloads/custom/host.ts';
+import type { Invocation, Invoke, Returned } from '../workloads/custom/host.ts';
 import type { Extensions, NodeHandle } from '../workloads/custom/types.ts';
-import type { Call, CallbackResult, Commands, Reply } from './protocol.ts';
+import { RPC_OPTIONS } from './protocol.ts';
+import type { Commands, ProcessCommands, TestFunctions } from './protocol.ts';
 
 /** The session's program, as a source file or as it is bundled beside this file. */
 const PROGRAM = import.meta.url.endsWith('.ts') ? '../session/main.ts' : './session.mjs';
@@ -77,14 +80,11 @@ export class LabProcess {
   /** the latest one */
   run: LabRun | undefined;
   readonly #child: ChildProcess;
-  readonly #pending = new Map<
-    number,
-    (reply: { readonly value?: unknown; readonly error?: string }) => void
-  >();
+  readonly #rpc: BirpcReturn<Commands & ProcessCommands, TestFunctions>;
   readonly #ended: Promise<void>;
   readonly #callbacks = new Map<number, AbortController>();
   #closing: Promise<void> | undefined;
-  #calls = 0;
+  #openCalls = 0;
 
   constructor() {
     const refusal = whyNodeIsTooOld();
@@ -98,15 +98,21 @@ export class LabProcess {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
     LabProcess.running.add(this);
-    this.#child.on('message', (reply: Reply) => {
-      if ('progress' in reply) this.run?.progress(reply.progress);
-      else if ('callback' in reply) void this.#callBack(reply.callback, reply.invocation);
-      else this.#pending.get(reply.id)?.(reply);
+    const testFunctions: TestFunctions = {
+      reportProgress: (line) => this.run?.progress(line),
+      invoke: (id, invocation) => this.#invoke(id, invocation),
+      cancel: (id) => this.#callbacks.get(id)?.abort(),
+    };
+    this.#rpc = createBirpc<Commands & ProcessCommands, TestFunctions>(testFunctions, {
+      ...RPC_OPTIONS,
+      // If the channel is closed, the end of the process rejects the call.
+      post: (text: string) => this.#child.send(text, () => undefined),
+      on: (listener) => this.#child.on('message', listener),
     });
     this.#ended = new Promise((resolve) => {
       const end = (): void => {
         LabProcess.running.delete(this);
-        for (const settle of this.#pending.values()) settle({ error: "the lab's process has ended" });
+        this.#rpc.$close(new Error("the lab's process has ended"));
         for (const callback of this.#callbacks.values()) callback.abort();
         resolve();
       };
@@ -119,32 +125,42 @@ export class LabProcess {
     ...args: Parameters<Commands[Name]>
   ): Promise<Awaited<ReturnType<Commands[Name]>>> {
     if (!LabProcess.running.has(this)) throw new Error('the lab is closed');
-    const id = (this.#calls += 1);
+    this.#openCalls += 1;
     this.#keepAlive(true);
-    const { value, error } = await new Promise<{ value?: unknown; error?: string }>((resolve) => {
-      this.#pending.set(id, resolve);
-      this.#child.send({ id, command, args } satisfies Call, () => undefined);
-    });
-    this.#pending.delete(id);
-    this.#keepAlive(this.#pending.size > 0);
-    if (error !== undefined) throw new Error(error);
-    return value as Awaited<ReturnType<Commands[Name]>>;
+    try {
+      const value: unknown = await this.#rpc.$call(command, ...(args as never));
+      return value as Awaited<ReturnType<Commands[Name]>>;
+    } catch (error) {
+      // A new error has the stack of the test's call, and not that of the channel.
+      // oxlint-disable-next-line preserve-caught-error
+      throw new Error((error as Error).message);
+    } finally {
+      this.#openCalls -= 1;
+      this.#keepAlive(this.#openCalls > 0);
+    }
   }
 
   /** Resolves when everything is removed. Idempotent. @throws if something is left behind */
-  async close(): Promise<void> {
-    this.#closing ??= LabProcess.running.has(this) ? this.call('close') : Promise.resolve();
-    await Promise.allSettled([this.#closing, this.#ended]);
-    return this.#closing;
+  close(): Promise<void> {
+    return (this.#closing ??= this.#closeOnce());
   }
 
-  async #callBack(callback: number, invocation: Invocation | undefined): Promise<void> {
-    if (invocation === undefined) return this.#callbacks.get(callback)?.abort();
-    const giveUp = new AbortController();
-    this.#callbacks.set(callback, giveUp);
-    const returned = (await this.run?.invoke(invocation, giveUp.signal)) ?? UNENDED;
-    this.#callbacks.delete(callback);
-    this.#child.send({ callback, ...returned } satisfies CallbackResult, () => undefined);
+  async #closeOnce(): Promise<void> {
+    if (!LabProcess.running.has(this)) return;
+    try {
+      await this.call('close');
+    } finally {
+      if (LabProcess.running.has(this)) await this.#rpc.$callEvent('exit');
+      await this.#ended;
+    }
+  }
+
+  async #invoke(id: number, invocation: Invocation): Promise<Returned> {
+    const cancellation = new AbortController();
+    this.#callbacks.set(id, cancellation);
+    const returned = await this.run?.invoke(invocation, cancellation.signal);
+    this.#callbacks.delete(id);
+    return returned ?? UNENDED;
   }
 
   /** A forgotten lab must not keep the test's process from ending. */

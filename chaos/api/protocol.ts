@@ -1,6 +1,9 @@
 /** What a test and its lab's process (../session) say to each other, as JSON over Node's IPC channel. */
+import { isNativeError } from 'node:util/types';
 import type { Invocation, Outline, Returned } from '../workloads/custom/host.ts';
 import type { Claims, Fields, Outcome, Plugin, SweepChoices, Swept, TargetFields } from './types.ts';
+
+const ERROR_KEY = '$aethelError';
 
 /** A step as the session receives it. JavaScript tests have no types, so the session validates every step. */
 export type UncheckedStep = object;
@@ -47,25 +50,31 @@ export interface Commands {
   finish(): Promise<Outcome>;
   /** Ends the run without a verdict. Another `start` may follow. */
   end(): Promise<void>;
-  /** Ends the run, removes a shared project, and ends the process. */
+  /** Ends the run, and removes a shared project. */
   close(): Promise<void>;
 }
 
-export interface Call {
-  readonly id: number;
-  readonly command: keyof Commands;
-  readonly args: readonly unknown[];
+export interface ProcessCommands {
+  /** Ends the lab's process. The test sends it after `close`, so that the response to `close` is not lost. */
+  exit(): void;
 }
 
-export type Reply =
-  | { readonly id: number; readonly value?: unknown; readonly error?: string }
-  | { readonly progress: string }
-  /** The lab calls a function of the test. Without an invocation, it no longer waits for that call. */
-  | { readonly callback: number; readonly invocation?: Invocation };
-
-export interface CallbackResult extends Returned {
-  readonly callback: number;
+/** What the lab's process may call in the test's process. */
+export interface TestFunctions {
+  reportProgress(line: string): void;
+  /** Calls a function of the test. `id` names this call for `cancel`. */
+  invoke(id: number, invocation: Invocation): Promise<Returned>;
+  /** The lab no longer waits for this call. */
+  cancel(id: number): void;
 }
+
+/** The options of birpc that both processes use. */
+export const RPC_OPTIONS = {
+  // A sweep takes minutes, and each step of the lab has its own limit.
+  timeout: -1,
+  serialize: (message: unknown): string => JSON.stringify(message, encodeError),
+  deserialize: (text: string): unknown => JSON.parse(text, decodeError),
+};
 
 /** The text of a failure: what is wrong, and how to look at it again. */
 export function describe(
@@ -73,4 +82,14 @@ export function describe(
   { diagnosis, seed, report }: Pick<Outcome, 'diagnosis' | 'seed' | 'report'>,
 ): string {
   return [...lines, ...diagnosis, `seed: ${seed}`, `report: ${report}`].join('\n');
+}
+
+/** JSON would turn an error into an empty object. */
+function encodeError(_key: string, value: unknown): unknown {
+  return isNativeError(value) ? { [ERROR_KEY]: value.message } : value;
+}
+
+function decodeError(_key: string, value: unknown): unknown {
+  const message: unknown = Object(value)[ERROR_KEY];
+  return typeof message === 'string' ? new Error(message) : value;
 }
