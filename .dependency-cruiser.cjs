@@ -7,8 +7,9 @@ const LAB_LEVELS = [
   'backends/|faults/|workloads/|report/',
   'compose/',
   'api/|session/|explore/|sweep/|pack/',
-  'cli/|(plugin|main)\\.ts$|package\\.json$',
+  'cli/|(plugin|docker|main)\\.ts$|package\\.json$',
 ];
+const LAB_API = '^chaos/(plugin|docker|api/index|api/jest)\\.ts$';
 const inLab = (levels) => `^chaos/(${levels.join('|')})`;
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
@@ -134,8 +135,15 @@ module.exports = {
     {
       name: 'plug-ins-use-the-public-api',
       severity: 'error',
-      from: { path: '^(gate|demo|test/lab|chaos/examples)/', pathNot: TESTS },
-      to: { path: '^chaos/', pathNot: '^chaos/(examples/|plugin\\.ts$|api/(index|jest)\\.ts$)' },
+      from: { path: '^(gate|chaos/examples)/', pathNot: TESTS },
+      to: { path: '^chaos/', pathNot: [LAB_API, '^chaos/examples/'] },
+    },
+    {
+      name: 'the-demo-uses-the-public-api',
+      comment: 'like the scripts, it shares the general utilities, which the package does not export',
+      severity: 'error',
+      from: { path: '^demo/', pathNot: TESTS },
+      to: { path: '^chaos/', pathNot: [LAB_API, '^chaos/core/util/'] },
     },
     {
       name: 'the-plug-in-knows-no-demo',

@@ -1,8 +1,8 @@
 /** The workload `actions`: what an operator or an intruder does in a scenario. Other workloads judge the effects. */
 import { z } from 'zod';
-import { endOf, namedBy } from 'aethel-chaos/plugin';
+import { namedBy } from 'aethel-chaos/plugin';
 import type { ActionStep, Hold, Step, Workload } from 'aethel-chaos/plugin';
-import { contextOf, type Context } from './context.ts';
+import { type Context, contextOf } from './context.ts';
 import { eventually } from './eventually.ts';
 import { whyNotOwn } from './faults/own-cluster.ts';
 import { intrude } from './lungs/probes/intruder.ts';
@@ -122,8 +122,8 @@ export function problemOfActions(steps: readonly Step[]): string | null {
     steps.some(
       (other) =>
         other !== force &&
-        other.at <= endOf(force) &&
-        force.at <= endOf(other) &&
+        other.at <= force.at + force.holdMs &&
+        force.at <= other.at + other.holdMs &&
         disturbed(other).some((node) => force.nodes.includes(node)),
     );
   return steps.filter(isForce).some(isCutShort)

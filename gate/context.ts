@@ -1,10 +1,10 @@
 /** What the lattice's workloads share in a run: a client for every node, an observer, and the unique facts. */
+import PQueue from 'p-queue';
+import type { Lab, Schedule } from 'aethel-chaos/plugin';
 import { smallLimitsOf } from '../node/protocol/small-limits.ts';
 import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
-import { Serial } from 'aethel-chaos/plugin';
-import type { Lab, Schedule } from 'aethel-chaos/plugin';
-import { sampleCpu, type LocalProcess } from './cpu-sampler.ts';
+import { type LocalProcess, sampleCpu } from './cpu-sampler.ts';
 import { UnstarvedClock } from './unstarved-clock.ts';
 import { Reachability } from './reachability.ts';
 import type { Member, OtherCaller } from './member.ts';
@@ -31,7 +31,7 @@ export interface Context extends Lab {
   readonly sampled: Set<LocalProcess>;
   readonly stopSampling: () => Promise<void>;
   /** one at a time, because nodes relay each other's writes */
-  readonly captures: Serial;
+  readonly captures: PQueue;
   /** every run writes them: they show when the cluster has recovered */
   readonly facts: UniqueFacts;
 }
@@ -84,7 +84,7 @@ function open(lab: Lab, { settings, seed }: Schedule): Context {
     sampled,
     stopSampling: sampleCpu(lab, cluster, () => sampled),
     observer,
-    captures: new Serial(),
+    captures: new PQueue({ concurrency: 1 }),
     facts: new UniqueFacts(modules),
   };
 }

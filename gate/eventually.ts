@@ -1,5 +1,5 @@
 /** A wait that ends no run: a checker judges afterwards whether the awaited thing came in time. */
-import { poll } from 'aethel-chaos/plugin';
+import { poll } from './util/poll.ts';
 import type { Context } from './context.ts';
 
 /** @param budgetMs on the unstarved clock; default: the limit of a recovery. @returns whether it became true */

@@ -1,6 +1,7 @@
 /** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
 import { z } from 'zod';
-import { eventType, LongText, nodeEventType, ShortText } from 'aethel-chaos/plugin';
+import { eventType, nodeEventType } from 'aethel-chaos/plugin';
+import { LongText, ShortText } from './history-fields.ts';
 import { Found, key, label, listOf } from './store/calls.ts';
 
 const count = z.int().min(0);

@@ -1,8 +1,8 @@
 /**
  * Polls the status of every running node and records every change. Failover times are read from these records.
  */
-import { errorMessage } from 'aethel-chaos/plugin';
 import type { History, Time } from 'aethel-chaos/plugin';
+import { getErrorMessage } from './util/errors.ts';
 import type { StatusResponse } from '../node/http/schemas.ts';
 import type { NodeClient } from './cluster/client.ts';
 import type { Member } from './member.ts';
@@ -101,7 +101,7 @@ export class Observer {
       this.#latest.set(name, observation);
       return observation;
     } catch (error) {
-      return errorMessage(error);
+      return getErrorMessage(error);
     }
   }
 }

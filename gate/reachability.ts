@@ -2,6 +2,8 @@
  * What the faults in force leave possible: which mode each node should report, and between which nodes writes must
  * still travel. Checkers ask about the past; the workload `lungs` asks about now, to know what to wait for.
  */
+import { LAB, split } from 'aethel-chaos/plugin';
+import type { Op, OpOf } from 'aethel-chaos/plugin';
 import type { SyncMode } from '../node/protocol/events.ts';
 import {
   cutsLink,
@@ -14,8 +16,6 @@ import {
   mayBeStrangers,
 } from './windows.ts';
 import type { FaultWindow } from './windows.ts';
-import { LAB, split } from 'aethel-chaos/plugin';
-import type { Op, OpOf } from 'aethel-chaos/plugin';
 import { BUDGETS_MS, limitMs } from './budgets.ts';
 import type { Lung } from './cluster/lungs.ts';
 import { OBSERVED } from './observations.ts';

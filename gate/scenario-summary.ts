@@ -3,9 +3,9 @@
  * P2P when a fault takes P2P away and then returns, and the Merkle roots converge. Every time is the distance between
  * two operations of the history. If a scenario has several samples of a time, the line shows the slowest.
  */
-import type { SyncMode } from '../node/protocol/events.ts';
 import { LAB } from 'aethel-chaos/plugin';
 import type { Op, ScenarioSummarizer, ScenarioSummary } from 'aethel-chaos/plugin';
+import type { SyncMode } from '../node/protocol/events.ts';
 import { OBSERVED } from './observations.ts';
 import { Reachability } from './reachability.ts';
 import type { Period } from './reachability.ts';

@@ -1,6 +1,6 @@
 /** The fields that a scenario of the lattice may have besides its steps. */
 import { z } from 'zod';
-import { Duration } from 'aethel-chaos/plugin';
+import { durationSchema } from 'aethel-chaos/plugin';
 
 const everyMs = z.number().min(10).max(86_400_000);
 const pace = z.strictObject({ writeEveryMs: everyMs, readEveryMs: everyMs }).readonly();
@@ -28,7 +28,7 @@ export const Settings = z.strictObject({
   setup: z.enum(['default', 'bank']).default('default'),
   clients: Pace.prefault({}),
   /** Polling every 40 ms cost the lab and five nodes 0.7 of a slow core. Slower polls only lengthen measured times. */
-  'status-every': Duration.refine((ms) => ms >= 10, 'must be at least 10ms').default(200),
+  'status-every': durationSchema.refine((ms) => ms >= 10, 'must be at least 10ms').default(200),
   /** `small`: the nodes draw their page sizes, queue lengths and long timers from the seed of the run */
   limits: z.enum(['default', 'small']).default('default'),
   /** Multiplies the checkers' time limits, for a scenario that leaves the machine no idle time. The report says so. */

@@ -2,8 +2,9 @@
  * Steps of every run. Each waits for one condition with a hard limit on the unstarved clock. Limits are generous, so
  * that a timeout means a broken node; budgets judge how fast it was.
  */
+import { LAB, LimitExceededError, NotSteadyError } from 'aethel-chaos/plugin';
 import { isLinkedWithAll } from './cluster/linked.ts';
-import { LAB, LimitExceededError, NotSteadyError, poll } from 'aethel-chaos/plugin';
+import { poll } from './util/poll.ts';
 import { TOO_STARVED } from './unstarved-clock.ts';
 import { readFinal, untilExpired } from './store/final-reads.ts';
 import type { Fact } from './store/unique-facts.ts';

@@ -4,10 +4,10 @@
  */
 import { availableParallelism } from 'node:os';
 import { z } from 'zod';
-import { NO_WISHES } from '../sim/draw.ts';
-import { swarm } from '../sim/swarm.ts';
 import { judged, sometimes } from 'aethel-chaos/plugin';
 import type { Checker, OpOf, Workload } from 'aethel-chaos/plugin';
+import { NO_WISHES } from '../sim/draw.ts';
+import { swarm } from '../sim/swarm.ts';
 import { VirtualTime } from './cluster/simulated/time.ts';
 import { OBSERVED } from './observations.ts';
 import { Claim } from './settings.ts';

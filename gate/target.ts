@@ -1,10 +1,11 @@
 /** The lattice as a target of the lab. */
+import { checkersOf } from 'aethel-chaos/plugin';
+import { describeEnvironment } from 'aethel-chaos/docker';
+import type { Target } from 'aethel-chaos/plugin';
 import { CHECKOUT, nodeImageOf } from './cluster/containers/image.ts';
 import { openCluster } from './cluster/open.ts';
 import type { OpenOptions } from './cluster/open.ts';
 import { PROMISES } from './promises.ts';
-import { checkersOf, describeEnvironment } from 'aethel-chaos/plugin';
-import type { Target } from 'aethel-chaos/plugin';
 import { budgets, STRICT_SAMPLES } from './lungs/checkers/budgets.ts';
 import { LATTICE_SCHEMA, workloadsOf } from './schema.ts';
 import { LatticeSummarizer } from './scenario-summary.ts';

@@ -1,6 +1,7 @@
-import { starved } from '../test/support/lab/story.ts';
-import { History, judged, MACHINE_TIME } from 'aethel-chaos/plugin';
+import { History, judged } from 'aethel-chaos/plugin';
 import type { Op } from 'aethel-chaos/plugin';
+import { starved } from '../test/support/lab/story.ts';
+import { MACHINE_TIME } from '../chaos/core/util/time.ts';
 import { parseCpuTimes } from './cluster/cpu-times.ts';
 import { OBSERVED } from './observations.ts';
 import type { CpuSample } from './observations.ts';

@@ -41,7 +41,9 @@ export async function packLab(job: Job): Promise<void> {
   copyPages(globSync(PAGES, { cwd: ROOT }), directory);
   for (const [name, source] of Object.entries(FILES))
     cpSync(path.join(ROOT, source), path.join(directory, name), { recursive: true });
-  const bundled = BUNDLED_PACKAGES.map((name) => fileURLToPath(new URL('.', import.meta.resolve(`${name}/package.json`))));
+  const bundled = BUNDLED_PACKAGES.map((name) =>
+    fileURLToPath(new URL('.', import.meta.resolve(`${name}/package.json`))),
+  );
   writeFileSync(path.join(directory, 'NOTICE'), noticeOf(bundled));
   await writeSchemas(path.join(directory, 'schemas'));
 
@@ -67,6 +69,7 @@ async function buildPrograms(outdir: string): Promise<void> {
       main: 'chaos/main.ts',
       // In the same build, so that a plug-in shares its classes with the command and the session.
       plugin: 'chaos/plugin.ts',
+      docker: 'chaos/docker.ts',
       session: 'chaos/session/main.ts',
       'reaper-process': 'chaos/backends/reaper-process.ts',
     },

@@ -17,13 +17,17 @@ const shared = new SharedCluster();
 let session = createSession();
 let lastInvocationId = 0;
 
-const test = createBirpc<TestFunctions>({}, {
-  ...RPC_OPTIONS,
-  eventNames: ['reportProgress', 'cancel'],
-  resolver: (command) => (command === 'exit' ? leave : (...args) => perform(command as keyof Commands, args)),
-  post: send,
-  on: (listener) => process.on('message', listener),
-});
+const test = createBirpc<TestFunctions>(
+  {},
+  {
+    ...RPC_OPTIONS,
+    eventNames: ['reportProgress', 'cancel'],
+    resolver: (command) =>
+      command === 'exit' ? leave : (...args) => perform(command as keyof Commands, args),
+    post: send,
+    on: (listener) => process.on('message', listener),
+  },
+);
 
 process.on('disconnect', () => void test.$rejectPendingCalls());
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM']) process.on(event, () => void leave());

@@ -1,6 +1,6 @@
 /** The demo's command line: pure, so that every mistake in it can be tested. */
 import { parseArgs } from 'node:util';
-import { errorMessage } from 'aethel-chaos/plugin';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { languageOf } from '../language.ts';
 import type { Language } from '../language.ts';
 import { DEMO_WORDS } from './demo-words.ts';

@@ -1,8 +1,8 @@
 /** Reads a session's history as it is written, and tells the page what the payers experience and the checkers find. */
 import { Calls, CheckerSet, type Lab, type Op } from 'aethel-chaos/plugin';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
-import { layoutOf, sidesOf, type LedgerLayout } from '../../gate/ledger/layout.ts';
-import { partsOf, paymentOf, type Payment } from '../../gate/ledger/ops.ts';
+import { layoutOf, type LedgerLayout, sidesOf } from '../../gate/ledger/layout.ts';
+import { partsOf, type Payment, paymentOf } from '../../gate/ledger/ops.ts';
 import { Pauses } from '../../gate/ledger/pauses.ts';
 import type { Payers } from '../../gate/ledger/payers.ts';
 import type { BooksView, CheckView, RoomEvent, SiteView } from '../room/model.ts';

@@ -2,8 +2,10 @@
  * Passes the control room's commands to the lab's nemesis, and shows the results on the page. It passes one at a time,
  * in the order of the requests, so that two faults never change one link at the same time.
  */
-import { coversPort, errorMessage, evidenceOf, isCut, Serial, split } from 'aethel-chaos/plugin';
+import { coversPort, evidenceOf, isCut, split } from 'aethel-chaos/plugin';
 import type { ClusterNode, Evidence, FaultSpec } from 'aethel-chaos/plugin';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { Serial } from '../../chaos/core/util/serial.ts';
 import type { CutLung, FaultRequest, FaultView, RoomEvent } from '../room/model.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { onLungs } from '../../gate/cluster/lungs.ts';

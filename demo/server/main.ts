@@ -5,13 +5,16 @@
  * However it ends (verdict, error, Ctrl-C), it closes its cluster first. If it is killed, the nodes end by themselves.
  */
 import { randomBytes } from 'node:crypto';
-import { endProcess, errorMessage, listenForInterrupts, NodeStartError } from 'aethel-chaos/plugin';
+import { NodeStartError } from 'aethel-chaos/plugin';
 import type { Death } from 'aethel-chaos/plugin';
+import { endProcess } from '../../chaos/core/util/end-process.ts';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { listenForInterrupts } from '../../chaos/core/util/interrupt.ts';
 import { figuresOf } from '../page/format.ts';
 import { buildPage } from '../build.ts';
 import type { PageFiles } from '../build.ts';
 import type { RealCluster } from '../../gate/cluster/open.ts';
-import { withFaults, openCluster } from '../../gate/cluster/open.ts';
+import { openCluster, withFaults } from '../../gate/cluster/open.ts';
 import { LEDGER_NODES_MIN } from '../../gate/ledger/layout.ts';
 import { parseDemoArgs } from './args.ts';
 import type { DemoArgs } from './args.ts';

@@ -1,6 +1,7 @@
 /** Two ways to wait: until something is true, with the time it took; or for a fixed time, which an abort cuts short. */
-import { MACHINE_TIME, poll } from 'aethel-chaos/plugin';
-import type { PollOptions } from 'aethel-chaos/plugin';
+import { MACHINE_TIME } from '../../chaos/core/util/time.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
+import type { PollOptions } from '../../chaos/core/util/poll.ts';
 
 /** @returns ms until `holds` was true, null when the budget ended first. Throws the signal's reason when aborted. */
 export async function until(

@@ -3,7 +3,9 @@
  * event goes through `apply`, so the room and its pages build their views from the same events.
  */
 import assert from 'node:assert/strict';
-import { errorMessage, poll, type Lab } from 'aethel-chaos/plugin';
+import { type Lab } from 'aethel-chaos/plugin';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
+import { poll } from '../../chaos/core/util/poll.ts';
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import type { Command } from '../room/commands.ts';
 import type { ConflictView, RoomEvent, RoomView } from '../room/model.ts';

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import path from 'node:path';
 import express from 'express';
 import type { NextFunction, Request, Response } from 'express';
-import { errorMessage } from 'aethel-chaos/plugin';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { Command } from '../room/commands.ts';
 import type { PageFiles } from '../build.ts';
 import type { Feed } from './feed.ts';

@@ -3,7 +3,7 @@
  * read it. Then it acts, lets people look, and gives its verdict with the longest pause in payments. A step fails if
  * its claim did not hold in time, or a checker has seen a violation. It is inconclusive if its fault was not proven.
  */
-import { errorMessage } from 'aethel-chaos/plugin';
+import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { groupsOf } from '../room/groups.ts';
 import { sidesIn, TOUR_STEPS } from '../room/model.ts';
 import type { FaultRequest, RoomEvent, RoomView, TourStep, TourStepName, ZecaView } from '../room/model.ts';

@@ -1,5 +1,5 @@
 /** What the liveness parts of the audit have in common. */
-import { errorMessage } from 'aethel-chaos/plugin';
+import { getErrorMessage } from '../util/errors.ts';
 import type { Context } from '../context.ts';
 import { eventually } from '../eventually.ts';
 import type { Member } from '../member.ts';
@@ -36,7 +36,7 @@ export async function pollMember(
 ): Promise<readonly AuditProblem[]> {
   let what: string | null = null;
   const isFine = async (): Promise<boolean> => {
-    what = await findProblem(member).catch(errorMessage);
+    what = await findProblem(member).catch(getErrorMessage);
     return what === null;
   };
   await eventually(context, isFine, AUDIT_LIMIT_MS);

@@ -1,10 +1,11 @@
 /** Single requests that a fault sends to a node, each over its own connection. */
 import http from 'node:http';
-import { ANSWER_LIMIT_MS } from 'aethel-chaos/plugin';
 import type { Answer } from 'aethel-chaos/plugin';
 import { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
+/** A healthy node may take this long to respond if the machine is busy. */
+const RESPONSE_LIMIT_MS = 5_000;
 const TIMEOUT_MS = 3_000;
 /** Enough keys that large values under them exceed the free space of any store. */
 const KEYS = 200;
@@ -23,11 +24,11 @@ interface Asked {
 }
 
 /** A node that starts on a busy machine answers after seconds. */
-export const START_ANSWER_LIMIT_MS = 20_000;
+export const START_RESPONSE_LIMIT_MS = 20_000;
 
 /** @returns whether the node at this address answers `/health` */
 export async function answers(url: string): Promise<boolean> {
-  return (await ask(url, ANSWER_LIMIT_MS)) === 'answered';
+  return (await ask(url, RESPONSE_LIMIT_MS)) === 'answered';
 }
 
 export async function ask(url: string, limitMs: number): Promise<Answer> {

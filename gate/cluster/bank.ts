@@ -4,11 +4,12 @@
  */
 import { hash, randomBytes } from 'node:crypto';
 import tls from 'node:tls';
-import type { NodeId } from '../../node/protocol/ids.ts';
-import { signCertificate, type MemberAction } from '../../node/protocol/members/certificate.ts';
-import { identityFromSeed, SEED_BYTES } from '../../node/protocol/state/signature.ts';
-import { NodeStartError, Serial } from 'aethel-chaos/plugin';
+import { NodeStartError } from 'aethel-chaos/plugin';
+import PQueue from 'p-queue';
 import type { NodeState } from 'aethel-chaos/plugin';
+import type { NodeId } from '../../node/protocol/ids.ts';
+import { type MemberAction, signCertificate } from '../../node/protocol/members/certificate.ts';
+import { identityFromSeed, SEED_BYTES } from '../../node/protocol/state/signature.ts';
 import { asking, START_ANSWER_LIMIT_MS } from './ask-node.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
@@ -38,7 +39,7 @@ export class Bank {
   readonly #operator = identityFromSeed(randomBytes(SEED_BYTES));
   readonly env = { AETHEL_OPERATOR_KEY: this.#operator.id };
   readonly #admitted = new Set<string>();
-  readonly #admitting = new Serial();
+  readonly #admitting = new PQueue({ concurrency: 1 });
   /** The pass of `admitNewcomers` that has not begun yet. */
   #nextAdmission: Promise<void> | null = null;
   /** The nodes that this pass will check. */
@@ -71,7 +72,7 @@ export class Bank {
   admitNewcomers(nodes: readonly Node[]): Promise<void> {
     // Nodes that start together share one pass. Each pass sends a request to every node.
     for (const node of nodes) this.#candidates.add(node);
-    this.#nextAdmission ??= this.#admitting.run(async () => {
+    this.#nextAdmission ??= this.#admitting.add(async () => {
       const candidates = [...this.#candidates];
       this.#candidates.clear();
       this.#nextAdmission = null;

@@ -20,7 +20,8 @@ import {
 import { BackupReader } from '../../node/protocol/backup/format.ts';
 import { pathOf } from '../../node/protocol/state/merkle.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
-import { errorMessage, jsonOrText } from 'aethel-chaos/plugin';
+import { getErrorMessage } from '../util/errors.ts';
+import { parseJsonOrText } from '../util/json.ts';
 
 export interface FoundEntry extends Pick<Entry<unknown>, 'value' | 'version' | 'conflict'> {
   readonly expires_at?: number | undefined;
@@ -211,7 +212,7 @@ export class LatticeClient implements NodeClient, HttpCalls {
         problemType: problem?.type,
       };
     } catch (error) {
-      const reason = errorMessage(error);
+      const reason = getErrorMessage(error);
       return { outcome: reason.endsWith('ECONNREFUSED') ? 'fail' : 'info', reason };
     }
   }
@@ -255,7 +256,7 @@ export class LatticeClient implements NodeClient, HttpCalls {
           };
       }
     } catch (error) {
-      throw new NodeUnreachableError(`a broken backup: ${errorMessage(error)}`, { cause: error });
+      throw new NodeUnreachableError(`a broken backup: ${getErrorMessage(error)}`, { cause: error });
     }
     throw new NodeUnreachableError('a backup without an end');
   }
@@ -283,10 +284,10 @@ export class LatticeClient implements NodeClient, HttpCalls {
       });
       const type = response.headers['content-type'] ?? '';
       const bytes = await (type.includes('event-stream') ? firstChunkOf(response) : buffer(response));
-      const data = type.includes('backup') ? bytes : jsonOrText(bytes.toString());
+      const data = type.includes('backup') ? bytes : parseJsonOrText(bytes.toString());
       return { path, status: response.statusCode ?? 0, type, data };
     } catch (error) {
-      const reason = (error as NodeJS.ErrnoException).code ?? errorMessage(error);
+      const reason = (error as NodeJS.ErrnoException).code ?? getErrorMessage(error);
       throw new NodeUnreachableError(`${path}: ${reason}`, { cause: error });
     }
   }

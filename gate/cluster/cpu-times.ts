@@ -4,7 +4,6 @@
  * @see https://docs.kernel.org/scheduler/sched-stats.html
  */
 import { readFileSync } from 'node:fs';
-import { parseProcStat } from 'aethel-chaos/plugin';
 
 /** Since the start of the process. */
 export interface CpuTimes {
@@ -35,8 +34,20 @@ export function localCpuTimes(pid: number): CpuTimes | null {
 
 /** @param text /proc/PID/stat, then /proc/PID/schedstat. @returns null if the kernel does not count */
 export function parseCpuTimes(text: string): CpuTimes | null {
-  const { pid, usedMs } = parseProcStat(text);
   const [ranNs = 0, waitedNs = 0] = text.trim().split(/\s+/).slice(-3).map(Number);
   if (!(ranNs > 0)) return null;
-  return { pid, ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6, usedMs };
+  return { pid: parseInt(text), ranMs: ranNs / 1e6, waitedMs: waitedNs / 1e6, usedMs: parseUsedMs(text) };
+}
+
+/**
+ * Returns the processor time of all threads of a process.
+ *
+ * @see https://man7.org/linux/man-pages/man5/proc_pid_stat.5.html
+ */
+export function parseUsedMs(stat: string): number {
+  const msPerTick = 10;
+  // The name of the process comes first, and may contain spaces and brackets.
+  const afterName = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const [userTicks, systemTicks] = afterName.slice(11, 13);
+  return (Number(userTicks) + Number(systemTicks)) * msPerTick;
 }

@@ -1,7 +1,7 @@
 /** Watches a node start from outside: first it answers `/health`, later its API serves. */
 import { LatticeClient } from './client.ts';
 import { START_ANSWER_LIMIT_MS } from './ask-node.ts';
-import { poll } from 'aethel-chaos/plugin';
+import { poll } from '../util/poll.ts';
 import type { StartReport } from './cluster.ts';
 
 export interface StartWatch {

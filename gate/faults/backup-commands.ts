@@ -3,7 +3,7 @@
  * `restore-backup` later replaces the store with that backup. The built-in `restore` copies files instead, which the
  * node cannot notice.
  */
-import { kill, onEach, onTopOf, StepFault } from 'aethel-chaos/plugin';
+import { killFault, onEach, onTopOf, StepFault } from 'aethel-chaos/plugin';
 import type { Check, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
@@ -40,7 +40,7 @@ export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
   whyNot: whyNotOwn,
   make: (spec, cluster) =>
     onEach<OwnNode>(spec.nodes, cluster.nodes, (node) =>
-      onTopOf(kill.make({ kind: kill.name, nodes: [node.name] }, cluster), {
+      onTopOf(killFault.make({ kind: killFault.name, nodes: [node.name] }, cluster), {
         name: 'restore-backup',
         means: 'aethel restore --replace goes back to the last backup',
         change: () => restoreStore(node),

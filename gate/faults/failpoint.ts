@@ -4,10 +4,12 @@
  * sequence at once, and the start after one crash arms the next point.
  */
 import { z } from 'zod';
+import { FaultError, nodesSchema, NodeStartError, StepFault } from 'aethel-chaos/plugin';
+import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
 import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE } from '../../node/protocol/failpoints.ts';
 import type { Failpoint } from '../../node/protocol/failpoints.ts';
-import { allOrFirstError, FaultError, nodes, NodeStartError, poll, StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
+import { waitForAll } from '../util/errors.ts';
+import { poll } from '../util/poll.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
@@ -18,7 +20,7 @@ const ACTIONS = 'sleep:300 crash:300';
 const VISIT = { everyMs: 250, budgetMs: 120_000 };
 
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   points: z.array(z.enum(POINTS)).min(1).optional().describe('the failpoints to visit; default: all'),
 };
 type Spec = SpecOf<typeof fields>;
@@ -48,11 +50,11 @@ export const failpoint: FaultKind<Spec, OwnCluster> = {
       name: 'failpoint',
       means: visits.map(({ node, points: own }) => `${node.name} crashes ${own.join(', ')}`).join('; '),
       inject: async () => {
-        await allOrFirstError(visits.map((visit) => visit.arm(visit.points)));
-        await allOrFirstError([...visits.map((visit) => visit.follow()), changeKeyTwice(cluster, visits)]);
+        await waitForAll(visits.map((visit) => visit.arm(visit.points)));
+        await waitForAll([...visits.map((visit) => visit.follow()), changeKeyTwice(cluster, visits)]);
       },
       inForce: async () => (await Promise.all(visits.map((visit) => visit.checks()))).flat(),
-      lift: async () => void (await allOrFirstError(visits.map((visit) => visit.end()))),
+      lift: async () => void (await waitForAll(visits.map((visit) => visit.end()))),
       healed: async () =>
         visits.map(({ node }) => ({ claim: `${node.name} runs again`, holds: node.state === 'running' })),
     });

@@ -3,9 +3,10 @@
  * no honest node, so checkers excuse nothing. Lifting it stops the liar.
  */
 import { z } from 'zod';
-import { LIE_NAMES } from '../../sim/lies/table.ts';
-import { poll, StepFault } from 'aethel-chaos/plugin';
+import { StepFault } from 'aethel-chaos/plugin';
 import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
+import { LIE_NAMES } from '../../sim/lies/table.ts';
+import { poll } from '../util/poll.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';

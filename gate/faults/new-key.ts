@@ -3,8 +3,9 @@
  * when the fault is lifted. No node may be disturbed by it. The lab's own handshakes show which keys a node accepts.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { FaultError, poll, StepFault } from 'aethel-chaos/plugin';
+import { FaultError, StepFault } from 'aethel-chaos/plugin';
 import type { Check, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
+import { poll } from '../util/poll.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import { sendHandshake } from '../cluster/http-lung-client.ts';
 import { getExclusions } from './exclusions.ts';

@@ -5,10 +5,10 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
-import type { LatticeContainer } from '../cluster/containers/node.ts';
-import { P2P_PORT } from '../cluster/ports.ts';
 import { NodeStartError, onEach, StepFault } from 'aethel-chaos/plugin';
 import type { ClusterNode, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
+import type { LatticeContainer } from '../cluster/containers/node.ts';
+import { P2P_PORT } from '../cluster/ports.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 

@@ -4,10 +4,11 @@
  * so only the other members keep it out. The fault affects no honest node, and lifting it changes nothing.
  */
 import { z } from 'zod';
+import { FaultError, StepFault } from 'aethel-chaos/plugin';
+import type { Check, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import { decodeRecord } from '../../node/protocol/state/record.ts';
 import { identityFromSeed } from '../../node/protocol/state/signature.ts';
-import { FaultError, poll, StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
+import { poll } from '../util/poll.ts';
 import { asking, START_ANSWER_LIMIT_MS } from '../cluster/ask-node.ts';
 import type { LatticeClient } from '../cluster/client.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';

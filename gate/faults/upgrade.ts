@@ -6,7 +6,7 @@
  *           older version need not read the state of a newer one
  */
 import { z } from 'zod';
-import { nodes, StepFault } from 'aethel-chaos/plugin';
+import { nodesSchema, StepFault } from 'aethel-chaos/plugin';
 import type { Check, Cluster, FaultKind, SpecOf } from 'aethel-chaos/plugin';
 import { answers } from '../cluster/ask-node.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
@@ -15,7 +15,7 @@ import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
 const fields = {
-  nodes,
+  nodes: nodesSchema,
   image: z.string().min(1).max(200).optional().describe('one node after the other runs this image instead'),
   from: z.string().min(1).max(200).optional().describe('the cluster starts with this image'),
 };

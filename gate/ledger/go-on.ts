@@ -6,7 +6,7 @@ import { UnstarvedClock } from '../unstarved-clock.ts';
 import { isFetching } from '../windows.ts';
 import { areApart, type Placed } from './layout.ts';
 import { partsOf } from './ops.ts';
-import { Pauses, type Pause } from './pauses.ts';
+import { type Pause, Pauses } from './pauses.ts';
 import { about, Payments } from './payments.ts';
 
 export const paymentsGoOn: Checker = {

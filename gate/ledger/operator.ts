@@ -1,6 +1,9 @@
 /** The steps that ledger/README.md requires of the operator after a failure. The lab performs no other repair. */
 import { z } from 'zod';
-import { endOfLog, jsonOrText, LimitExceededError, poll } from 'aethel-chaos/plugin';
+import { LimitExceededError } from 'aethel-chaos/plugin';
+import { getLogTail } from '../util/errors.ts';
+import { parseJsonOrText } from '../util/json.ts';
+import { poll } from '../util/poll.ts';
 import type { Context } from '../context.ts';
 import type { LedgerProcess } from './process.ts';
 import type { Ledger } from './sites.ts';
@@ -33,7 +36,7 @@ export async function replaceWipedWitnesses(context: Context, ledger: Ledger): P
 
       context.progress(`the operator replaces a witness of ${site}`);
       const { output } = await ledger.run(['configure', '--at', siteProcess.url, '--witnesses', ...peerIds]);
-      lastOutput = endOfLog(output);
+      lastOutput = getLogTail(output);
       return null;
     };
 
@@ -45,6 +48,6 @@ export async function replaceWipedWitnesses(context: Context, ledger: Ledger): P
 
 /** @returns the witnesses of the process's own site; null if the process does not report them */
 async function readWitnesses(siteProcess: LedgerProcess): Promise<readonly string[] | null> {
-  const response = Sites.safeParse(jsonOrText(await siteProcess.ask('/sites')));
+  const response = Sites.safeParse(parseJsonOrText(await siteProcess.ask('/sites')));
   return response.data?.sites.find(({ name }) => name === siteProcess.site)?.witnesses ?? null;
 }

@@ -1,7 +1,8 @@
 /** The operations of a history in which clients use the ledger. Amounts are centavos. */
 import { z } from 'zod';
-import { callType, eventType, LongText, ShortText as name } from 'aethel-chaos/plugin';
-import type { Call, Op, Outcome } from 'aethel-chaos/plugin';
+import { callType, eventType } from 'aethel-chaos/plugin';
+import type { Call, Op } from 'aethel-chaos/plugin';
+import { LongText, ShortText as name } from '../history-fields.ts';
 
 const list = <T extends z.ZodType>(item: T) => z.array(item).max(1_000).readonly();
 const transfer = { id: name, from: name, to: name, amount: z.number() };
@@ -96,7 +97,7 @@ export function paymentOf({ type, f, value, time }: Op, call: Call | null): Paym
 }
 
 /** How a call with this answer completes. */
-export function completionOf(outcome: Answer['outcome']): Outcome {
+export function completionOf(outcome: Answer['outcome']): Call['outcome'] {
   return outcome === 'settled' ? 'ok' : outcome === 'pending' || outcome === 'archived' ? 'info' : 'fail';
 }
 

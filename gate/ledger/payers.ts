@@ -3,24 +3,19 @@
  * while it does not answer. Cheats try to spend the same money at all sites and processes at once. Ids are repeated,
  * also with other content, and some come after their deadline.
  */
-import {
-  endOfLog,
-  FAULT,
-  jsonOrText,
-  LAB,
-  LimitExceededError,
-  oneOf,
-  poll,
-  shuffled,
-} from 'aethel-chaos/plugin';
+import { FAULT, LAB, LimitExceededError } from 'aethel-chaos/plugin';
 import type { Lab, OpOf } from 'aethel-chaos/plugin';
+import { getLogTail } from '../util/errors.ts';
+import { parseJsonOrText } from '../util/json.ts';
+import { pickOne, shuffle } from '../util/random.ts';
+import { poll } from '../util/poll.ts';
 import type { LatticeCluster } from '../cluster/cluster.ts';
 import { Loops } from '../loops.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
 import { FaultWindows } from '../windows.ts';
 import { Gateway } from './gateway.ts';
 import { areApart } from './layout.ts';
-import { idOf, LEDGER, partsOf, Recorded, type Payment, type Transfer } from './ops.ts';
+import { idOf, LEDGER, partsOf, type Payment, Recorded, type Transfer } from './ops.ts';
 import type { LedgerProcess, Report, Told } from './process.ts';
 import { Ledger } from './sites.ts';
 
@@ -168,7 +163,7 @@ export class Payers {
     let alarms: readonly string[] = [];
     const haveEnded = async (): Promise<true | null> => {
       const responses = await Promise.all(this.ledger.processes.map((one) => one.ask('/health')));
-      alarms = responses.filter((text) => Reflect.get(Object(jsonOrText(text)), 'alarm') !== undefined);
+      alarms = responses.filter((text) => Reflect.get(Object(parseJsonOrText(text)), 'alarm') !== undefined);
       return alarms.length === 0 || null;
     };
     const patience = { everyMs: 200, budgetMs: RECOVERY_LIMIT_MS, signal: this.#lab.signal };
@@ -202,10 +197,12 @@ export class Payers {
     await this.#waitBrieflyForAgreement();
     await Promise.all(this.ledger.processes.map((one) => this.#report(one, true)));
     const { exitCode, output } = await this.ledger.run(['find', ...(await this.ledger.export())]);
-    const recorded = output.split('\n').flatMap((line) => Recorded.safeParse(jsonOrText(line)).data ?? []);
+    const recorded = output
+      .split('\n')
+      .flatMap((line) => Recorded.safeParse(parseJsonOrText(line)).data ?? []);
     for (let at = 0; at < recorded.length; at += RECORDED_PER_LINE)
       history.add(LEDGER.recorded.op(recorded.slice(at, at + RECORDED_PER_LINE)));
-    history.add(LEDGER.audit.op({ problem: exitCode === 0 ? null : endOfLog(output) }));
+    history.add(LEDGER.audit.op({ problem: exitCode === 0 ? null : getLogTail(output) }));
   }
 
   async close(): Promise<void> {
@@ -238,7 +235,7 @@ export class Payers {
       this.#loops.every(slowdown * EVERY_MS.pay, 0, async () => {
         if (gateway.open.length >= OPEN_MAX) return;
         const batch = Array.from({ length: STEADY_BATCH }, () => {
-          const [from = '', to = ''] = shuffled(HONEST, random);
+          const [from = '', to = ''] = shuffle(HONEST, random);
           return this.#named(gateway.site, { from, to, amount: 100 + Math.floor(random() * 20_000) });
         });
         void gateway.pay(batch, 'steady');
@@ -262,14 +259,14 @@ export class Payers {
 
   #overspend(): void {
     const { random } = this.#lab;
-    const [from = '', to = ''] = shuffled(CHEATS, random);
+    const [from = '', to = ''] = shuffle(CHEATS, random);
     const preferred = this.gateways.map((gateway) => gateway.preferred);
     for (const one of this.ledger.processes.filter(
       (it) => random() < (preferred.includes(it) ? 0.6 : 0.25),
     )) {
       const account = this.reports.get(one.name)?.accounts.find(({ name }) => name === from);
       const [balance, share] = [account?.balance ?? 0, account?.shares[one.site] ?? 0];
-      const amount = oneOf([balance, Math.ceil(0.6 * balance), share, share + 1], random);
+      const amount = pickOne([balance, Math.ceil(0.6 * balance), share, share + 1], random);
       void this.pay(one.site, { from, to, amount: Math.max(1, amount) }, undefined, one);
     }
   }
@@ -277,12 +274,12 @@ export class Payers {
   #repeat(): void {
     const { random } = this.#lab;
     if (this.#sent.length === 0) return;
-    const earlier = oneOf(this.#sent.slice(-oneOf([10, 200, SENT_KEPT], random)), random);
+    const earlier = pickOne(this.#sent.slice(-pickOne([10, 200, SENT_KEPT], random)), random);
     // Other content must not get ahead of an honest payment.
     const gateway = this.#gatewayOf(earlier);
     const mayDiffer = CHEATS.includes(earlier.from) || !gateway.open.includes(earlier);
     const transfer = mayDiffer && random() < 0.3 ? { ...earlier, amount: earlier.amount + 1 } : earlier;
-    void gateway.pay([transfer], undefined, oneOf(gateway.processes, random));
+    void gateway.pay([transfer], undefined, pickOne(gateway.processes, random));
   }
 
   /** @returns a report, once all processes have the same entries */

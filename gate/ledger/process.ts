@@ -1,12 +1,15 @@
 /** One process of the ledger on this machine. The lab knows it only by its command line and its HTTP API. */
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';
 import { appendFileSync, readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { z } from 'zod';
-import { endOfLog, jsonOrText, NodeStartError, poll, type Death } from 'aethel-chaos/plugin';
+import { type Death, NodeStartError } from 'aethel-chaos/plugin';
+import { getLogTail } from '../util/errors.ts';
+import { parseJsonOrText } from '../util/json.ts';
+import { poll } from '../util/poll.ts';
 import type { Placed } from './layout.ts';
 import type { Answer, Transfer } from './ops.ts';
 import type { ClockRequest, ClockResponse } from './shifted-clock.ts';
@@ -107,7 +110,7 @@ export class LedgerProcess {
     this.#child = child.on('close', (exitCode) => {
       if (this.#child !== child) return;
       this.#child = null;
-      died?.({ node: this.name, exitCode, said: endOfLog(this.log) });
+      died?.({ node: this.name, exitCode, said: getLogTail(this.log) });
     });
     await once(child, 'spawn');
     // Other systems have no such file, and need none.
@@ -171,14 +174,14 @@ export class LedgerProcess {
   async pay(transfers: readonly Transfer[], waitMs: number): Promise<readonly Told[]> {
     const body = transfers.map(({ id, from, to, amount }) => ({ id, from, to, amount }));
     const answer = Answers.safeParse(
-      jsonOrText(await this.ask(`/transfers?wait_ms=${waitMs}`, body, waitMs)),
+      parseJsonOrText(await this.ask(`/transfers?wait_ms=${waitMs}`, body, waitMs)),
     ).data;
     return (answer?.transfers ?? body.map(() => ({ outcome: 'pending' }) as const)).map((one) => {
       if (!('receipt' in one)) return one;
       const { receipt, accepted_at: acceptedAt = one.final_at } = one;
       return {
         outcome: 'reason' in one ? one.reason : one.outcome,
-        entry: Number(Reflect.get(Object(jsonOrText(receipt.payload)), 'sequence')),
+        entry: Number(Reflect.get(Object(parseJsonOrText(receipt.payload)), 'sequence')),
         hash: hash('sha256', receipt.payload).slice(0, 8),
         finalMs: Date.parse(acceptedAt),
         receipt,
@@ -188,7 +191,7 @@ export class LedgerProcess {
 
   /** @returns null if it does not answer, or has not started */
   async report(): Promise<Report | null> {
-    return Report.safeParse(jsonOrText(await this.ask('/accounts'))).data ?? null;
+    return Report.safeParse(parseJsonOrText(await this.ask('/accounts'))).data ?? null;
   }
 
   /** @returns the text of the answer, whatever its status; '': there is none */

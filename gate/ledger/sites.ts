@@ -3,16 +3,11 @@ import { execFile } from 'node:child_process';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import {
-  allOrFirstError,
-  makeScratchDirectory,
-  NodeStartError,
-  removeLabDirectory,
-} from 'aethel-chaos/plugin';
+import { makeScratchDirectory, NodeStartError, removeLabDirectory, TcpProxy } from 'aethel-chaos/plugin';
 import type { Death } from 'aethel-chaos/plugin';
+import { waitForAll } from '../util/errors.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
 import { freePorts } from '../cluster/processes/free-ports.ts';
-import { TcpProxy } from 'aethel-chaos/plugin';
 import { layoutOf, type LedgerLayout, type Placed } from './layout.ts';
 import { LedgerProcess } from './process.ts';
 
@@ -150,8 +145,8 @@ export class Ledger {
     signal?.throwIfAborted();
     if (exitCode !== 0) throw new NodeStartError('the ledger', 'init failed', output);
     for (const placed of processes) await this.add(placed, witnesses[placed.site] ?? []);
-    await allOrFirstError(this.processes.map((one) => one.start()));
-    await allOrFirstError(this.processes.map((one) => one.untilServing(signal)));
+    await waitForAll(this.processes.map((one) => one.start()));
+    await waitForAll(this.processes.map((one) => one.untilServing(signal)));
   }
 
   /** @returns its URL */

@@ -1,7 +1,7 @@
 /** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
 import { evidenceOf, FAULT, outcomeLane, ScenarioUnsupportedError } from 'aethel-chaos/plugin';
 import type { Claims, Workload } from 'aethel-chaos/plugin';
-import { contextOf, type Context } from '../context.ts';
+import { type Context, contextOf } from '../context.ts';
 import { Claim } from '../settings.ts';
 import { keepWriting } from '../steps.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';

@@ -1,8 +1,8 @@
 /**
  * Watches how the nodes react to each fault: their modes, the lung that carries, and the probes that go with the fault.
  */
-import { allOrFirstError } from 'aethel-chaos/plugin';
 import type { Claims, Injection } from 'aethel-chaos/plugin';
+import { waitForAll } from '../util/errors.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { forgetDeparted } from '../departed-members.ts';
 import type { ProbeSteps } from './probes/probe.ts';
@@ -57,7 +57,7 @@ export class Reactions {
     if (this.#hasDepartures) await forgetDeparted(this.#context);
     this.#hasDepartures = false;
     const waits = [recover(), perform(probes, 'recovering')];
-    await allOrFirstError(waits);
+    await waitForAll(waits);
     await perform(probes, 'recovered');
     const since = ({ node }: Context['members'][number]): number =>
       observer.latest(node.name)?.modeSince ?? 0;

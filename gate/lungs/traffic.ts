@@ -5,7 +5,7 @@
  */
 import { createHash } from 'node:crypto';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
-import { errorMessage } from 'aethel-chaos/plugin';
+import { getErrorMessage } from '../util/errors.ts';
 import { eventually } from '../eventually.ts';
 import { readableIn, repeatsKeystream } from './capture.ts';
 import { isOnNamedLung } from './checkers/traffic.ts';
@@ -23,7 +23,7 @@ const ATTEMPTS = 3;
 export async function measureTraffic(context: Context, member: Member): Promise<string | null> {
   let line: Traffic | null = null;
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
-    const next = await context.captures.run(() => measureOnce(context, member));
+    const next = await context.captures.add(() => measureOnce(context, member));
     if (next?.captured || !line?.captured) line = next;
     if (line === null || isOnNamedLung(line) || (line.captured?.readable.length ?? 0) > 0) break;
   }
@@ -49,7 +49,7 @@ async function measureOnce(
     .digest('base64url');
   // The node may end at any time, and its capture with it.
   const failed = (error: unknown): null => {
-    context.progress(`no capture of ${node}: ${errorMessage(error)}`);
+    context.progress(`no capture of ${node}: ${getErrorMessage(error)}`);
     return null;
   };
   const end = await capture(context.cluster, node, peer).catch(failed);

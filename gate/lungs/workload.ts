@@ -2,11 +2,11 @@
  * The workload `lungs`: watches how the nodes react to each fault, and which lung carries the store's writes. The
  * cluster has recovered when every node is on P2P again, and shows a write that each node accepted after the heal.
  */
-import { isLinkedWithAll } from '../cluster/linked.ts';
-import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
-import { budgetOf, Duration, LAB } from 'aethel-chaos/plugin';
+import { budgetOf, durationSchema, LAB } from 'aethel-chaos/plugin';
 import type { Chapter, Claims, Clients, FaultWatch, Injection, Workload } from 'aethel-chaos/plugin';
 import { z } from 'zod';
+import { isLinkedWithAll } from '../cluster/linked.ts';
+import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
 import { OBSERVED } from '../observations.ts';
 import { budgets } from './checkers/budgets.ts';
 import { carried } from './checkers/carried.ts';
@@ -32,7 +32,7 @@ export const lungsWorkload: Workload = {
   name: 'lungs',
   claims: {
     ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
-    recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), Duration]).optional(),
+    recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), durationSchema]).optional(),
   },
   checkers: (claims) => [
     modeHonesty,

@@ -2,8 +2,8 @@
  * Turns a pair of faults into the steps of one round. The cluster does not recover between the two faults. The second
  * fault hits a node of one site, and the circumstance applies to its neighbour, the other node of that site.
  */
-import { oneOf, shuffled } from 'aethel-chaos/plugin';
 import type { Planned, StepBody } from 'aethel-chaos/plugin';
+import { pickOne, shuffle } from '../util/random.ts';
 import { layoutOf, sidesOf } from '../ledger/layout.ts';
 import { createCut } from '../scenarios/ledger.ts';
 import { createLedgerSteps } from './state-faults.ts';
@@ -83,13 +83,13 @@ export function planPair(pair: Pair, nodes: readonly string[], random: () => num
 /** No site loses the records of two witnesses. That is the loss of a site, which needs `recover` and may lose money. */
 function chooseRoles({ first, second }: Pair, nodes: readonly string[], random: () => number): Roles {
   const layout = layoutOf(nodes);
-  const site = oneOf(Object.keys(layout.witnesses), random);
+  const site = pickOne(Object.keys(layout.witnesses), random);
   const [ownNodes, otherNodes] = sidesOf(layout, site, nodes);
-  const [secondVictim = '', neighbour = ''] = shuffled(ownNodes, random);
+  const [secondVictim = '', neighbour = ''] = shuffle(ownNodes, random);
 
   const bothLoseRecords = first.losesRecords && second.losesRecords;
   const otherVictims = otherNodes.filter((node) => !bothLoseRecords || node !== layout.shared);
-  const firstVictim = random() < 0.5 ? secondVictim : oneOf(otherVictims, random);
+  const firstVictim = random() < 0.5 ? secondVictim : pickOne(otherVictims, random);
   return { firstVictim, secondVictim, neighbour };
 }
 

@@ -2,8 +2,9 @@
  * The scenarios that combine two faults while payments run. Serious bugs hide where two recovery features meet, and a
  * scenario with one fault cannot reach them. ./state-faults.ts has the faults, and ./pair.ts has the steps of one pair.
  */
-import { scheduled, ScenarioUnsupportedError, shuffled } from 'aethel-chaos/plugin';
+import { ScenarioUnsupportedError, scheduled } from 'aethel-chaos/plugin';
 import type { PlanContext, Planned, Scenario } from 'aethel-chaos/plugin';
+import { shuffle } from '../util/random.ts';
 import { LEDGER_SETTINGS, requireLedgerNodes } from '../scenarios/ledger.ts';
 import { CIRCUMSTANCES, planPair } from './pair.ts';
 import type { Pair } from './pair.ts';
@@ -37,7 +38,7 @@ export const pairsSample = scheduled({
   says: 'a sample of the pairs of faults that change state, while payments run: every promise holds',
   steps(context) {
     requireLedgerNodes(context);
-    const faults = shuffled(STATE_FAULTS, context.random).filter((fault) => isSupported(fault, context));
+    const faults = shuffle(STATE_FAULTS, context.random).filter((fault) => isSupported(fault, context));
     const combinations = faults.flatMap((first, i) => {
       const second = faults[(i + 1) % faults.length];
       return i % 2 === 0 && second !== undefined ? { first, second } : [];
@@ -55,7 +56,7 @@ export const ALL_PAIRS: readonly Scenario[] = STATE_FAULTS.map((second) =>
     says: 'each other fault that changes state, and then the one in the name, while payments run',
     steps(context) {
       requireLedgerNodes(context);
-      const others = shuffled(STATE_FAULTS, context.random).filter((first) => first !== second);
+      const others = shuffle(STATE_FAULTS, context.random).filter((first) => first !== second);
       return planRounds(
         others.map((first) => ({ first, second })),
         context,

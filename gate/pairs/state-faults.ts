@@ -2,8 +2,8 @@
  * The faults that change state, of which pairs are made. Each fault hits a machine: a node, together with the ledger
  * process beside it. To add a fault to all pairs, add it to `STATE_FAULTS`.
  */
-import { oneOf } from 'aethel-chaos/plugin';
 import type { StepBody } from 'aethel-chaos/plugin';
+import { pickOne } from '../util/random.ts';
 import { layoutOf } from '../ledger/layout.ts';
 import { PROCESS_FAULTS } from '../ledger/process-faults.ts';
 import type { ProcessFaultName } from '../ledger/process-faults.ts';
@@ -92,7 +92,7 @@ export const STATE_FAULTS: readonly StateFault[] = [
     stops: 'nothing',
     losesRecords: false,
     createSteps(target) {
-      const jumpMs = oneOf(CLOCK_JUMPS_MS, target.random);
+      const jumpMs = pickOne(CLOCK_JUMPS_MS, target.random);
       return [
         { spec: { kind: 'clock', nodes: [target.victim], jumpMs, driftPpm: 0 } },
         ...createLedgerSteps('shift-ledger-clock', target, [target.victim], { jumpMs }),

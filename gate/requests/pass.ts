@@ -4,7 +4,7 @@
  * all rights. Each answer is recorded as a probe (../lungs/checkers/probed.ts).
  */
 import { Problem } from '../../node/http/schemas.ts';
-import { oneOf, shuffled } from 'aethel-chaos/plugin';
+import { pickOne, shuffle } from '../util/random.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { HttpCalls } from '../cluster/client.ts';
 import { FACT_PREFIX } from '../keys.ts';
@@ -40,7 +40,7 @@ export class Pass {
   #fixtures = 0;
 
   constructor(callers: readonly Caller[], random: () => number) {
-    this.#open = [...shuffled(stepsOf(callers, random), random)];
+    this.#open = [...shuffle(stepsOf(callers, random), random)];
   }
 
   /** The probes that have had no answer yet, while no `send` is under way. */
@@ -80,7 +80,7 @@ function stepsOf(callers: readonly Caller[], random: () => number): readonly Ste
     const isFirst = crossed.size < crossed.add(kind).size;
     const allowed = callers.filter((caller) => rights.every((right) => hasRight(caller, right)));
     const others = callers.filter((caller) => !allowed.includes(caller));
-    const some = (all: readonly Caller[]) => (isFirst || all.length === 0 ? all : [oneOf(all, random)]);
+    const some = (all: readonly Caller[]) => (isFirst || all.length === 0 ? all : [pickOne(all, random)]);
     const served = some(allowed).map((caller) => ({ request, caller, wanted: SERVED }) as const);
     const denied = some(others).map((caller) => ({ request, caller, wanted: DENIED }) as const);
     if (request.tag !== 'Operators' || isRead(request)) return [...served, ...denied];

@@ -2,8 +2,10 @@
  * The workload `requests`: one pass through requests that are generated from the OpenAPI document (pass.ts). It goes on
  * slowly while faults come and go, and sends what is left when the other clients have stopped.
  */
-import { allOrFirstError, oneOf, poll } from 'aethel-chaos/plugin';
 import type { Checker, Clients, Workload } from 'aethel-chaos/plugin';
+import { waitForAll } from '../util/errors.ts';
+import { pickOne } from '../util/random.ts';
+import { poll } from '../util/poll.ts';
 import { contextOf } from '../context.ts';
 import type { Context } from '../context.ts';
 import { Loops } from '../loops.ts';
@@ -37,11 +39,11 @@ function clientsOf({ cluster, members, history, random, recorder, time, signal }
       await pass.send(client.http, count, (probe) => history.add(OBSERVED.probe.op(probe, node.name)));
   };
   const sendRest = async (): Promise<true | null> => {
-    await allOrFirstError([...members, ...members].map((member) => send(member, Infinity)));
+    await waitForAll([...members, ...members].map((member) => send(member, Infinity)));
     return pass.open.length === 0 || null;
   };
   return {
-    start: async () => loops.every(TURN.everyMs, 0, () => send(oneOf(members, random), TURN.requests)),
+    start: async () => loops.every(TURN.everyMs, 0, () => send(pickOne(members, random), TURN.requests)),
     stop: () => loops.stop(),
     async readFinal(isWhole) {
       if (isWhole) await poll(sendRest, { ...REST, time, signal });

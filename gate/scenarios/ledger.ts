@@ -1,13 +1,7 @@
 /** The scenarios of the ledger: every single failure, a sample of them for the gate, and random faults. */
-import {
-  drawRandomSteps,
-  oneOf,
-  ScenarioUnsupportedError,
-  scheduled,
-  shuffled,
-  split,
-} from 'aethel-chaos/plugin';
+import { drawRandomSteps, ScenarioUnsupportedError, scheduled, split } from 'aethel-chaos/plugin';
 import type { PlanContext, Planned, StepBody } from 'aethel-chaos/plugin';
+import { pickOne, shuffle } from '../util/random.ts';
 import { onLungs } from '../cluster/lungs.ts';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import { layoutOf, LEDGER_NODES_MIN, sidesOf } from '../ledger/layout.ts';
@@ -36,7 +30,7 @@ export const ledger = scheduled({
   claims: { ledger: true },
   settings: { setup: 'bank', limits: 'small', ...LEDGER_SETTINGS },
   steps: (context) =>
-    inRounds(Object.values(singleFailures(context)).map((kind) => oneOf(kind, context.random))),
+    inRounds(Object.values(singleFailures(context)).map((kind) => pickOne(kind, context.random))),
 });
 
 export const ledgerRandom = scheduled({
@@ -55,14 +49,14 @@ export const ledgerRandom = scheduled({
     return rounds.flatMap((drawn, i): readonly Planned[] => {
       const [{ round, at, holdMs } = { at: 0, holdMs: 0 }] = drawn;
       const power = {
-        spec: { kind: 'power-loss', nodes: oneOf(Object.values(witnesses), random) },
+        spec: { kind: 'power-loss', nodes: pickOne(Object.values(witnesses), random) },
         holdMs: 100,
       };
-      const homes = shuffled(processes, random)
+      const homes = shuffle(processes, random)
         .slice(0, 3)
         .map(({ home }) => home);
-      const stop = oneOf([...stops, { action: 'kill-ledger', nodes: homes, fields: {} }], random);
-      const aimed = oneOf([...sites, ...(supports(power.spec) === null ? [power] : [])], random);
+      const stop = pickOne([...stops, { action: 'kill-ledger', nodes: homes, fields: {} }], random);
+      const aimed = pickOne([...sites, ...(supports(power.spec) === null ? [power] : [])], random);
       const base = i % 4 === 0 ? [{ ...aimed, round, at }] : drawn;
       return i % 2 === 1
         ? drawn

@@ -1,6 +1,7 @@
 /** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
+import { scheduled } from 'aethel-chaos/plugin';
 import { LIE_NAMES } from '../../sim/lies/table.ts';
-import { scheduled, shuffled } from 'aethel-chaos/plugin';
+import { shuffle } from '../util/random.ts';
 
 /** Long enough for a session with each honest node. */
 const EACH_MS = 3_000;
@@ -13,7 +14,7 @@ export const liar = scheduled({
     {
       at: 500,
       holdMs: EACH_MS * (LIE_NAMES.length + 1),
-      spec: { kind: 'liar', lies: shuffled(LIE_NAMES, random), eachMs: EACH_MS },
+      spec: { kind: 'liar', lies: shuffle(LIE_NAMES, random), eachMs: EACH_MS },
     },
   ],
 });

@@ -1,6 +1,7 @@
 /** The calls of the store's clients, as a history has them. A label stands for a value; a delete has null instead. */
 import { z } from 'zod';
-import { callType, ShortText, Timestamp } from 'aethel-chaos/plugin';
+import { callType } from 'aethel-chaos/plugin';
+import { ShortText, Timestamp } from '../history-fields.ts';
 
 export const key = z.string().max(512);
 export const label = ShortText.nullable();

@@ -3,7 +3,7 @@
  * in turn. They run from the steady state to the end, whatever faults do. A script that hangs holds up no other. It
  * misses its own turns, so the load falls when the machine is slow.
  */
-import { allOrFirstError } from 'aethel-chaos/plugin';
+import { waitForAll } from '../util/errors.ts';
 import { Generator } from './generator.ts';
 import { Abandoned, Session } from './session.ts';
 import { SCRIPTS } from './scripts.ts';
@@ -86,7 +86,7 @@ export class StoreClients {
   async stop(): Promise<void> {
     this.#stopping.abort();
     await Promise.all([this.#loops.stop(), this.#facts.stopWriting()]);
-    await allOrFirstError([...this.#running.values(), this.#generator.stop()]);
+    await waitForAll([...this.#running.values(), this.#generator.stop()]);
   }
 
   /** Call it when the state no longer changes. */

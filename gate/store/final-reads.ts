@@ -8,7 +8,8 @@ import { isExpiry } from '../../node/protocol/state/expiry.ts';
 import type { SignedRecord } from '../../node/protocol/state/record.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { NodeClient } from '../cluster/client.ts';
-import { jsonOrText, poll } from 'aethel-chaos/plugin';
+import { parseJsonOrText } from '../util/json.ts';
+import { poll } from '../util/poll.ts';
 import { labelOf } from '../keys.ts';
 import type { Member } from '../member.ts';
 import { foundOf } from './recorder.ts';
@@ -88,7 +89,7 @@ async function listingOf(client: NodeClient) {
 
 function recordOf(record: SignedRecord): FinalEntry['records'][number] {
   const { id, value, expiresAt } = record;
-  const label = value === null ? null : labelOf(jsonOrText(value));
+  const label = value === null ? null : labelOf(parseJsonOrText(value));
   return { id, value: label, ...((expiresAt !== undefined || isExpiry(record)) && { expiry: true }) };
 }
 

@@ -10,7 +10,8 @@
  */
 import { KEY_BYTES_MAX } from '../../node/http/schemas.ts';
 import { drawNumberText, drawText, drawTtlMs, TTL_MAX_MS } from '../../sim/generated-values.ts';
-import { allOrFirstError, oneOf } from 'aethel-chaos/plugin';
+import { waitForAll } from '../util/errors.ts';
+import { pickOne } from '../util/random.ts';
 import { HOT_PREFIX, LARGE, LARGEST, NUMBER } from '../keys.ts';
 import type { ClientModules } from '../loops.ts';
 import type { Member, OtherCaller } from '../member.ts';
@@ -80,12 +81,12 @@ export class Generator {
   step(): void {
     const { members, otherCallers, random } = this.#modules;
     const running = members.filter(({ node }) => node.state === 'running');
-    const pair = oneOf(this.#hot, random);
+    const pair = pickOne(this.#hot, random);
     const side = random() < 0.5 ? 0 : 1;
     for (let left = running.length === 0 ? 0 : this.#draw(CHOICES.calls); left > 0; left -= 1) {
-      const own = oneOf(running, random);
+      const own = pickOne(running, random);
       const others = otherCallers.filter(({ node }) => node === own.node);
-      const other = others.length > 0 && this.#draw(CHOICES.isOtherCaller) ? oneOf(others, random) : null;
+      const other = others.length > 0 && this.#draw(CHOICES.isOtherCaller) ? pickOne(others, random) : null;
       const member = other ?? own;
       const kind = this.#draw(CHOICES.kind);
       const w = kind === 'put' || kind === 'delete' || kind === 'batch' ? this.#drawAcks() : undefined;
@@ -105,7 +106,7 @@ export class Generator {
 
   /** Resolves when every call has its outcome. */
   async stop(): Promise<void> {
-    await allOrFirstError([...this.#open.keys()]);
+    await waitForAll([...this.#open.keys()]);
   }
 
   /** The model judges every call that was served. This tells whether it should have been. */
@@ -192,12 +193,12 @@ export class Generator {
     const condition = this.#draw(CHOICES.condition);
     if (condition === 'none') return {};
     if (condition === 'absent' || puts.length === 0) return { over: null };
-    return { over: oneOf(condition === 'latest' ? puts.slice(-1) : puts, this.#modules.random) };
+    return { over: pickOne(condition === 'latest' ? puts.slice(-1) : puts, this.#modules.random) };
   }
 
   #draw<Choices extends Weighted<unknown>>(choices: Choices): Choices[number][1] {
     const lots = choices.flatMap(([weight, choice]) => Array.from({ length: weight }, () => ({ choice })));
-    return oneOf(lots, this.#modules.random).choice;
+    return pickOne(lots, this.#modules.random).choice;
   }
 
   #newPair(): Pair {

@@ -1,9 +1,9 @@
 /** Performs operations with the public client, and records each one when it starts and when its outcome is known. */
+import type { CallType, History } from 'aethel-chaos/plugin';
 import { LatticeError, UnknownOutcomeError } from '../../client/index.ts';
 import type { PutOptions, Range } from '../../client/index.ts';
 import { NodeUnreachableError } from '../cluster/client.ts';
 import type { FoundEntry, Store } from '../cluster/client.ts';
-import type { CallType, History } from 'aethel-chaos/plugin';
 import { labelOf, PAGE_SIZE, valueOf } from '../keys.ts';
 import type { Member, OtherCaller } from '../member.ts';
 import { STORE } from './calls.ts';

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { errorMessage } from 'aethel-chaos/plugin';
+import { getErrorMessage } from '../util/errors.ts';
 import { TRIAL_KEYS } from '../cluster/trial-keys.ts';
 import type { Context } from '../context.ts';
 import type { OwnCluster } from '../faults/own-cluster.ts';
@@ -52,7 +52,7 @@ async function rollBackIn(cwd: string, context: Context, member: Member): Promis
     const command = [(cluster as OwnCluster).program, ...words, '--at', member.node.url];
     const found = await promisify(execFile)(process.execPath, command, { cwd, env, signal }).then(
       () => 'done',
-      (error: unknown) => context.secrets.redact(errorMessage(error)).slice(-300),
+      (error: unknown) => context.secrets.redact(getErrorMessage(error)).slice(-300),
     );
     record(member)({ what: `aethel ${words.join(' ')}`, wanted: ['done'], found });
   };

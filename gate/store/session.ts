@@ -2,7 +2,8 @@
  * What one run of a script can do. It has keys of its own, and each step waits until its node runs. So a step may come
  * right after a restart. The run ends at the first write with an unknown outcome, which may still take effect later.
  */
-import { allOrFirstError, shuffled } from 'aethel-chaos/plugin';
+import { waitForAll } from '../util/errors.ts';
+import { shuffle } from '../util/random.ts';
 import type { Range } from '../../client/index.ts';
 import type { Member } from '../member.ts';
 import type { BatchOptions, NotDone, WriteOptions, Written } from './recorder.ts';
@@ -42,7 +43,7 @@ export class Session {
     this.prefix = options.prefix;
     this.signal = options.signal;
     const running = modules.members.filter(({ node }) => node.state === 'running');
-    this.nodes = shuffled(running, modules.random).slice(0, NODES_MAX);
+    this.nodes = shuffle(running, modules.random).slice(0, NODES_MAX);
     const [here, there = here] = this.nodes;
     if (here === undefined || there === undefined) throw new Abandoned();
     this.here = here;
@@ -98,7 +99,7 @@ export class Session {
 
   /** Does all at the same time, and waits for all of them in any case. */
   async together<T>(steps: readonly Promise<T>[]): Promise<readonly T[]> {
-    return allOrFirstError(steps);
+    return waitForAll(steps);
   }
 
   /** Waits until the node runs. */

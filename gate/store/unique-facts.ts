@@ -5,8 +5,9 @@
  * The lab shares its machine with the nodes, so it reads no more than it must. It looks less often for writes that a
  * cut holds back, and finds all that arrive together with one listing.
  */
+import { FAULT } from 'aethel-chaos/plugin';
 import { FACT_PREFIX } from '../keys.ts';
-import { FAULT, oneOf } from 'aethel-chaos/plugin';
+import { pickOne } from '../util/random.ts';
 import { Loops } from '../loops.ts';
 import type { Member } from '../member.ts';
 import type { WriteOptions } from './recorder.ts';
@@ -113,7 +114,7 @@ export class UniqueFacts {
   async #readAgain(member: Member): Promise<void> {
     const { members, random, recorder } = this.#modules;
     const { name } = member.node;
-    const writer = random() < 0.5 ? name : oneOf(members, random).node.name;
+    const writer = random() < 0.5 ? name : pickOne(members, random).node.name;
     const fact = this.factsOf(writer).findLast(({ seenAt }) => writer === name || seenAt.has(name));
     // A node that has lost its state may refuse to answer about a key until it has it again.
     const shownAt = fact?.seenAt.get(name) ?? fact?.ackedAt ?? -Infinity;

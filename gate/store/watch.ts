@@ -8,7 +8,7 @@
  */
 import { LatticeError } from '../../client/index.ts';
 import type { Change } from '../../client/index.ts';
-import { poll } from 'aethel-chaos/plugin';
+import { poll } from '../util/poll.ts';
 import { HOT_PREFIX, labelOf } from '../keys.ts';
 import type { ClientModules } from '../loops.ts';
 import type { Member } from '../member.ts';

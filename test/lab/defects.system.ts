@@ -2,8 +2,11 @@
  * Tests the lab on etcd: plants a defect between the lab and the target, which the lab must notice. The same
  * scenario runs first without a defect, because otherwise a lab that fails everything would score best.
  */
-import { failedIn, readDescription, targetOf } from 'aethel-chaos/plugin';
-import type { Adapter, Fault, FaultKind, Run, Target } from 'aethel-chaos/plugin';
+import type { Adapter } from 'aethel-chaos';
+import type { Fault, FaultKind, Run, Target } from 'aethel-chaos/plugin';
+import { failedIn } from '../../chaos/core/run/results.ts';
+import { readDescription } from '../../chaos/compose/target.ts';
+import { targetOf } from '../../chaos/compose/open.ts';
 import { playOnce } from './play-once.ts';
 
 /** A planted defect treats the nth request differently: every nth write, or the nth read of a key. */

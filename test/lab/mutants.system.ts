@@ -7,10 +7,10 @@
  * `CLUSTER` names the backend (default: processes), `SEED` repeats a run, and `SCENARIO` selects one scenario.
  */
 import { randomInt } from 'node:crypto';
-import { failedIn } from 'aethel-chaos/plugin';
 import type { Backend, Scenario } from 'aethel-chaos/plugin';
+import { failedIn } from '../../chaos/core/run/results.ts';
 import { SCENARIOS } from '../../gate/scenarios/index.ts';
-import { lattice, type Build } from '../../gate/target.ts';
+import { type Build, lattice } from '../../gate/target.ts';
 import { withCheckout } from './checkout.ts';
 import { MUTANTS } from './mutants.ts';
 import { playOnce } from './play-once.ts';

@@ -1,7 +1,8 @@
 /** One round of a scenario. Its report stays in chaos-results. */
 import path from 'node:path';
 import { runAndReport } from 'aethel-chaos/plugin';
-import type { Run, RunOptions } from 'aethel-chaos/plugin';
+import type { Run } from 'aethel-chaos/plugin';
+import type { RunOptions } from '../../chaos/core/run/run.ts';
 
 export function playOnce(
   options: Pick<RunOptions, 'target' | 'scenario' | 'backend' | 'seed'>,

@@ -157,12 +157,12 @@ describe('the release', () => {
 
   it('has a lab that passes publint and are-the-types-wrong', async () => {
     await project.succeeds(`publint run --strict ${tarball('aethel-chaos')}`);
-    await project.succeeds(`attw ${tarball('aethel-chaos')} --exclude-entrypoints plugin`);
-    // The API for plug-ins is an ES module. attw applies the rules of Node 16, but Node 24 can require such a module.
+    await project.succeeds(`attw ${tarball('aethel-chaos')} --exclude-entrypoints plugin docker`);
+    // The parts for plug-ins are ES modules. attw applies the rules of Node 16, but Node 24 can require them.
     await project.succeeds(
-      `attw ${tarball('aethel-chaos')} --entrypoints plugin --ignore-rules cjs-resolves-to-esm`,
+      `attw ${tarball('aethel-chaos')} --entrypoints plugin docker --ignore-rules cjs-resolves-to-esm`,
     );
-    await project.succeeds(`node -e "require('aethel-chaos/plugin')"`);
+    await project.succeeds(`node -e "require('aethel-chaos/plugin'); require('aethel-chaos/docker')"`);
   });
 
   it.each([

@@ -17,7 +17,7 @@ import type { Container, Inspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import type { Block } from './nft.ts';
 import { renderTable } from './nft.ts';
-import { attach, Shell } from './shell.ts';
+import { openShell } from './shell.ts';
 
 /** `reset` is the variant of `cut` that rejects packets instead of dropping them. */
 type Feature = Capability | 'reset';
@@ -111,8 +111,7 @@ async function tryFeatures(engine: ContainerRuntimeClient, runId: string): Promi
   try {
     await container.start();
     const inspection = await container.inspect();
-    const { input, output } = await attach(container, ['bash']);
-    const shell = new Shell(input, output);
+    const shell = await openShell(container);
 
     const hasLocalPorts = await isPortLocal(engine, inspection, shell);
     const findings = await allOrFirstError([tryCommands(shell), tryProcessAccess(engine, runId, inspection)]);

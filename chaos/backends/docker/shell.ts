@@ -99,3 +99,9 @@ export async function attach(container: Container, command: string[]): Promise<S
   input.on('end', () => input.destroy()).on('close', () => output.end());
   return { input: input.on('error', () => undefined), output };
 }
+
+/** Starts a bash in a running container. It ends with the container. */
+export async function openShell(container: Container): Promise<Shell> {
+  const { input, output } = await attach(container, ['bash']);
+  return new Shell(input, output);
+}

@@ -3,18 +3,12 @@
  * its own, and leaves them as they were. Only the side containers belong to the lab.
  */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import {
-  allOrFirstError,
-  BackendUnavailableError,
-  connectEngine,
-  executeIn,
-  FAULTS_IMAGE,
-  inspectImage,
-  poll,
-  PROJECT_LABEL,
-  SERVICE_LABEL,
-} from 'aethel-chaos/plugin';
+import { BackendUnavailableError } from 'aethel-chaos/plugin';
+import { connectEngine, executeIn, FAULTS_IMAGE, inspectImage } from 'aethel-chaos/docker';
 import type { Death } from 'aethel-chaos/plugin';
+import { waitForAll } from '../../util/errors.ts';
+import { poll } from '../../util/poll.ts';
+import { PROJECT_LABEL, SERVICE_LABEL } from './compose-labels.ts';
 import { LATTICE_SERVICE } from '../ports.ts';
 import { ContainerCluster } from './cluster.ts';
 
@@ -111,6 +105,6 @@ class AdoptedCluster extends ContainerCluster {
 
   override async open(): Promise<void> {
     await this.adopt();
-    await allOrFirstError(this.nodes.map((node) => node.untilServing()));
+    await waitForAll(this.nodes.map((node) => node.untilServing()));
   }
 }

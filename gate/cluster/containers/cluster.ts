@@ -6,32 +6,24 @@ import path from 'node:path';
 import { Wait } from 'testcontainers';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { parse } from 'yaml';
+import { BadFileError, FaultError, NodeStartError } from 'aethel-chaos/plugin';
 import {
-  allOrFirstError,
-  BadFileError,
   clockEnvironment,
   CLOCKS_DIRECTORY,
   cloneContainer,
   ComposeCluster,
   connectEngine,
   ensureFaultsImage,
-  FaultError,
   isPodman,
   labelsOf,
   lendClocks,
-  NodeStartError,
-  NUMBER_LABEL,
   runToEnd,
-  Serial,
-} from 'aethel-chaos/plugin';
-import type {
-  Capability,
-  Changes,
-  CloseReport,
-  Inspection,
-  NetworkHooks,
-  Replica,
-} from 'aethel-chaos/plugin';
+} from 'aethel-chaos/docker';
+import PQueue from 'p-queue';
+import type { Capability, CloseReport } from 'aethel-chaos/plugin';
+import type { Changes, Inspection, NetworkHooks, Replica } from 'aethel-chaos/docker';
+import { waitForAll } from '../../util/errors.ts';
+import { NUMBER_LABEL } from './compose-labels.ts';
 import { Bank } from '../bank.ts';
 import { LATTICE_PORTS, LATTICE_SERVICE } from '../ports.ts';
 import type { Guest, LatticeCluster, LatticeOptions } from '../cluster.ts';
@@ -99,7 +91,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   #localImages: ReadonlySet<string> = new Set();
   /** a replica as compose made it */
   #template: Inspection | null = null;
-  readonly #adding = new Serial();
+  readonly #adding = new PQueue({ concurrency: 1 });
   readonly #detached: LatticeContainer[] = [];
   #newcomers = 0;
   #hasLeavers = false;
@@ -174,7 +166,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
           await this.#runInit('tokens', { entrypoint: ['sh', '-c', script], command: [bank.tokensFile] });
         }
         if (prepare?.clocks === true) await lendClocks(this.engine, this.runId, this.#clocks);
-        await allOrFirstError(this.nodes.map((node) => this.#prepare(node)));
+        await waitForAll(this.nodes.map((node) => this.#prepare(node)));
       },
       ...(waitsForHealth && { waitFor: () => Wait.forHealthCheck() }),
       signal,
@@ -185,19 +177,19 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
       throw new NodeStartError('a node', error.message.split('\n', 1)[0] ?? '', said);
     });
     bank?.trust((await this.nodes[0]?.inside('cat /run/aethel/ca.pem')) ?? '');
-    await allOrFirstError(this.nodes.map((node) => node.untilServing()));
+    await waitForAll(this.nodes.map((node) => node.untilServing()));
     await bank?.admitFirst(this.nodes);
     while (this.nodes.length < count) {
       signal?.throwIfAborted();
       progress?.(`${this.nodes.length} nodes answer`);
       const length = Math.min(WAVE, count - this.nodes.length);
-      await allOrFirstError(Array.from({ length }, () => this.grow()));
+      await waitForAll(Array.from({ length }, () => this.grow()));
     }
   }
 
   /** Starts one more node, with the next name and an empty state. @param guest default: a normal node */
   async grow(guest?: Guest): Promise<LatticeContainer> {
-    const node = await this.#adding.run(() => this.#add(guest));
+    const node = await this.#adding.add(() => this.#add(guest));
     await node.start();
     return node;
   }

@@ -2,8 +2,8 @@
  * Reads the processor times of all nodes on the engine's machine, which may be a virtual one. One container without
  * privileges sees the processes there. Its shell stays open and starts no process for a sample.
  */
-import { attach, FAULTS_IMAGE, labelsOf, Shell } from 'aethel-chaos/plugin';
-import type { NodeModules } from 'aethel-chaos/plugin';
+import { FAULTS_IMAGE, labelsOf, openShell } from 'aethel-chaos/docker';
+import type { NodeModules } from 'aethel-chaos/docker';
 import { parseCpuTimes } from '../cpu-times.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';
 import type { LatticeContainer } from './node.ts';
@@ -25,8 +25,7 @@ export async function openCpuReader({ engine, runId }: NodeModules): Promise<Cpu
     HostConfig: { PidMode: 'host', NetworkMode: 'none', CapDrop: ['ALL'], ReadonlyRootfs: true },
   });
   await container.start();
-  const { input, output } = await attach(container, ['bash']);
-  const shell = new Shell(input, output);
+  const shell = await openShell(container);
   const cores = Number((await shell.run(['nproc'])).output);
   if (parseCpuTimes((await shell.run(['cat', '/proc/1/stat', '/proc/1/schedstat'])).output) === null)
     throw new Error('the engine does not show how long processes wait');

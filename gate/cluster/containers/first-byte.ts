@@ -1,5 +1,6 @@
 /** Proves a delay between nodes by the time to the first byte of a new connection. */
-import type { Check, ContainerNode, DelaySpec } from 'aethel-chaos/plugin';
+import type { Check, DelaySpec } from 'aethel-chaos/plugin';
+import type { ContainerNode } from 'aethel-chaos/docker';
 import { lungsOf } from '../lungs.ts';
 import { HTTP_PORT, P2P_PORT } from '../ports.ts';
 

@@ -3,7 +3,8 @@ import { createHash } from 'node:crypto';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { BackendUnavailableError, ensureImage, inspectImage } from 'aethel-chaos/plugin';
+import { BackendUnavailableError } from 'aethel-chaos/plugin';
+import { ensureImage, inspectImage } from 'aethel-chaos/docker';
 
 export const CHECKOUT = fileURLToPath(new URL('../../../', import.meta.url));
 export const NODE_IMAGE = nodeImageOf();

@@ -1,30 +1,18 @@
 /** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
-import {
-  cloneContainer,
-  ContainerNode,
-  endOfLog,
-  fakedClock,
-  FaultError,
-  KILLED,
-  NodeStartError,
-  runToEnd,
-} from 'aethel-chaos/plugin';
-import type {
-  Answer,
-  Death,
-  FreezeHow,
-  NodeModules,
-  NodeOptions,
-  StateChange,
-  StateChecksums,
-  StopReport,
-} from 'aethel-chaos/plugin';
+import { cloneContainer, ContainerNode, fakedClock, runToEnd } from 'aethel-chaos/docker';
+import { FaultError, NodeStartError } from 'aethel-chaos/plugin';
+import type { Answer, Death, FreezeHow, StateChange, StateChecksums, StopReport } from 'aethel-chaos/plugin';
+import type { NodeModules, NodeOptions } from 'aethel-chaos/docker';
+import { getLogTail } from '../../util/errors.ts';
 import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
 import type { Bank } from '../bank.ts';
 import { isCrash } from '../crash.ts';
 import { HTTP_PORT, IDLE_PORTS, LATTICE_PORTS } from '../ports.ts';
 import { patienceAmong, watchStart } from '../watch-start.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
+
+/** The exit code of a container that SIGKILL has ended. */
+const KILLED = 137;
 
 /** Where docker-compose.yml mounts the volume that the replicas share. */
 export const STATE_ROOT = '/var/lib/aethel';
@@ -139,7 +127,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     const served = this.#phase === 'served' && this.isUp;
     const report = await super.stop();
     if (served && isCrash(report.exitCode, null))
-      this.died({ node: this.name, exitCode: report.exitCode, said: endOfLog(await this.logs()) });
+      this.died({ node: this.name, exitCode: report.exitCode, said: getLogTail(await this.logs()) });
     return report;
   }
 

@@ -2,7 +2,7 @@
  * The capability `cut` of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
-import { coversPort, evidenceOf, holdsGrudge, isMutual, OWN_TRAFFIC, poll } from 'aethel-chaos/plugin';
+import { coversPort, evidenceOf, holdsGrudge, isMutual } from 'aethel-chaos/plugin';
 import type {
   Check,
   CutSpec,
@@ -10,12 +10,17 @@ import type {
   EvidenceOptions,
   Fault,
   Injected,
+  LinkCondition as Condition,
   Network,
+  ProxyCounts,
 } from 'aethel-chaos/plugin';
-import type { LinkCondition as Condition, ProxyCounts } from 'aethel-chaos/plugin';
+import { poll } from '../../util/poll.ts';
 import type { Demand, Link, Links } from './links.ts';
 import { IDLE_PORTS } from '../ports.ts';
 import { lungsOf } from '../lungs.ts';
+
+/** How long to wait for the nodes' own traffic. A node that has given up on a peer dials only every few seconds. */
+const OWN_TRAFFIC = { everyMs: 250, budgetMs: 5_000 };
 
 export function networkOf(links: Links): Network {
   return {

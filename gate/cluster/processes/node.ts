@@ -6,17 +6,7 @@ import { closeSync, mkdirSync, openSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { ask } from '../ask-node.ts';
-import { spawnBusy } from './busy.ts';
-import { isCrash } from '../crash.ts';
-import {
-  changeFiles,
-  endOfLog,
-  HOG_SECONDS_MAX,
-  NodeStartError,
-  parseProcStat,
-  poll,
-} from 'aethel-chaos/plugin';
+import { changeFiles, HOG_SECONDS_MAX, NodeStartError } from 'aethel-chaos/plugin';
 import type {
   Answer,
   Death,
@@ -28,6 +18,12 @@ import type {
   StateChecksums,
   StopReport,
 } from 'aethel-chaos/plugin';
+import { ask } from '../ask-node.ts';
+import { parseUsedMs } from '../cpu-times.ts';
+import { spawnBusy } from './busy.ts';
+import { isCrash } from '../crash.ts';
+import { getLogTail } from '../../util/errors.ts';
+import { poll } from '../../util/poll.ts';
 import type { Bank } from '../bank.ts';
 import type { LatticeNode, StartReport } from '../cluster.ts';
 import { watchStart } from '../watch-start.ts';
@@ -270,7 +266,7 @@ export class ProcessNode implements LatticeNode {
   }
 
   async #tellDeath(exitCode: number | null): Promise<void> {
-    this.#options.onDeath({ node: this.name, exitCode, said: endOfLog(await this.logs()) });
+    this.#options.onDeath({ node: this.name, exitCode, said: getLogTail(await this.logs()) });
   }
 }
 
@@ -282,5 +278,5 @@ export function inherited(): NodeJS.ProcessEnv {
 }
 
 async function processorMs(pid: number): Promise<number> {
-  return parseProcStat(await readFile(`/proc/${pid}/stat`, 'utf8')).usedMs;
+  return parseUsedMs(await readFile(`/proc/${pid}/stat`, 'utf8'));
 }

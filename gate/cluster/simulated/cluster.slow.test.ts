@@ -3,7 +3,7 @@ import path from 'node:path';
 import { jest } from '@jest/globals';
 import { PendingChanges } from '../../../node/protocol/state/pending-changes.ts';
 import { TrieNodes } from '../../../node/protocol/state/memory/trie-nodes.ts';
-import { failedIn } from 'aethel-chaos/plugin';
+import { failedIn } from '../../../chaos/core/run/results.ts';
 import { run } from '../../../chaos/core/run/run.ts';
 import { LATTICE } from '../../target.ts';
 import { SCENARIOS } from '../../scenarios/index.ts';

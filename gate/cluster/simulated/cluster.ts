@@ -3,16 +3,6 @@
  * Scenarios and checkers are the same as for real nodes.
  */
 import { crc32 } from 'node:zlib';
-import { CORE_DEFAULTS } from '../../../node/protocol/defaults.ts';
-import { smallLimitsOf, withSmallLimits } from '../../../node/protocol/small-limits.ts';
-import { makeHosts } from '../../../sim/cluster.ts';
-import type { DiskImage } from '../../../sim/disk.ts';
-import { Faults } from '../../../sim/faults.ts';
-import type { Host } from '../../../sim/host.ts';
-import { topologyOf } from '../../../sim/topology.ts';
-import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';
-import type { LatticeCluster, LatticeNode, LatticeOptions, StartReport } from '../cluster.ts';
-import type { NodeClient } from '../client.ts';
 import type {
   CloseReport,
   Endpoint,
@@ -24,6 +14,16 @@ import type {
   StateChecksums,
   StopReport,
 } from 'aethel-chaos/plugin';
+import { CORE_DEFAULTS } from '../../../node/protocol/defaults.ts';
+import { smallLimitsOf, withSmallLimits } from '../../../node/protocol/small-limits.ts';
+import { makeHosts } from '../../../sim/cluster.ts';
+import type { DiskImage } from '../../../sim/disk.ts';
+import { Faults } from '../../../sim/faults.ts';
+import type { Host } from '../../../sim/host.ts';
+import { topologyOf } from '../../../sim/topology.ts';
+import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';
+import type { LatticeCluster, LatticeNode, LatticeOptions, StartReport } from '../cluster.ts';
+import type { NodeClient } from '../client.ts';
 import { LATTICE_PORTS } from '../ports.ts';
 import { SimulatedClient } from './client.ts';
 import { networkOf } from './network.ts';

@@ -1,7 +1,4 @@
 /** The capabilities `cut` and `delay` of the simulator, as packet rules. The evidence is its own state. */
-import type { Faults } from '../../../sim/faults.ts';
-import type { Host } from '../../../sim/host.ts';
-import type { World } from '../../../sim/world.ts';
 import { coversPort, evidenceOf } from 'aethel-chaos/plugin';
 import type {
   Check,
@@ -13,6 +10,9 @@ import type {
   Network,
   Time,
 } from 'aethel-chaos/plugin';
+import type { Faults } from '../../../sim/faults.ts';
+import type { Host } from '../../../sim/host.ts';
+import type { World } from '../../../sim/world.ts';
 import type { Lung } from '../lungs.ts';
 
 interface Simulator {

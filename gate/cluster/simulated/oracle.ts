@@ -2,13 +2,13 @@
  * The simulator's own checks (sim/checks.ts) in a run of the lab. They see disks and messages, which the lab's checkers
  * do not. A violation is reported like a broken assertion, as the death of a node, so `stays-up` fails the run.
  */
+import type { Death } from 'aethel-chaos/plugin';
 import type { CoreOptions } from '../../../node/protocol/defaults.ts';
 import { Checks } from '../../../sim/checks.ts';
 import type { PromiseId, Violation } from '../../../sim/checks.ts';
 import { haveEqualRoots } from '../../../sim/cluster.ts';
 import type { Host } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
-import type { Death } from 'aethel-chaos/plugin';
 
 /** Virtual time for the last flushes, and for tombstones that are being collected. A guess. */
 const SETTLE_MS = 5_000;

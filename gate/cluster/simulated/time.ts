@@ -3,9 +3,9 @@
  * when no other code can run. The same seed therefore gives the same run.
  */
 import { setImmediate as turn } from 'node:timers/promises';
+import type { Time } from 'aethel-chaos/plugin';
 import { EPOCH_MS } from '../../../sim/host.ts';
 import type { World } from '../../../sim/world.ts';
-import type { Time } from 'aethel-chaos/plugin';
 
 /** If no wait resolves, the simulation runs this long, in virtual ms, before it yields to other code. */
 const STRETCH_MS = 1_000;

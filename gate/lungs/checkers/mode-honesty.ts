@@ -9,9 +9,9 @@
  * - it gives up no peer on HTTP that no fault has touched, apart from stalls and once in a run. The other direction or
  *   a third node would hide a broken link from every other checker.
  */
-import type { SyncMode } from '../../../node/protocol/events.ts';
 import { judged, LAB, sometimes, unknown } from 'aethel-chaos/plugin';
 import type { Checker, Checking, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import type { SyncMode } from '../../../node/protocol/events.ts';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import type { Period } from '../../reachability.ts';

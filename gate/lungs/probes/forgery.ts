@@ -4,7 +4,7 @@
  */
 import { KeysResponse } from '../../../node/http/schemas.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
-import { poll } from 'aethel-chaos/plugin';
+import { poll } from '../../util/poll.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
 

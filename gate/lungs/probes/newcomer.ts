@@ -2,7 +2,7 @@
  * P9: a node that starts empty while clients write denies no key of the cluster, and is not ready before it has them.
  * It is watched from its start until it is ready.
  */
-import { poll } from 'aethel-chaos/plugin';
+import { poll } from '../../util/poll.ts';
 import { ask, keyPath, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
 

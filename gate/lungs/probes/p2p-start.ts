@@ -1,5 +1,5 @@
 /** P4: a node whose libp2p cannot start says so in its log and its status, and serves (DESIGN, section 6). */
-import { poll } from 'aethel-chaos/plugin';
+import { poll } from '../../util/poll.ts';
 import { ask, recorder } from './probe.ts';
 import type { FaultProbe } from './probe.ts';
 

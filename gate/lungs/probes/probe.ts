@@ -1,5 +1,5 @@
 /** A probe asks a real node one question, and records the answer beside the right ones (../checkers/probed.ts). */
-import { jsonOrText } from 'aethel-chaos/plugin';
+import { parseJsonOrText } from '../../util/json.ts';
 import { fetchFromNode } from '../../cluster/probe-fetch.ts';
 import type { Probe } from '../../observations.ts';
 import type { Member } from '../../member.ts';
@@ -46,7 +46,7 @@ export async function ask(
       signal: AbortSignal.timeout(ANSWER_LIMIT_MS),
       ...init,
     });
-    return { status: String(response.status), body: jsonOrText(await response.text()) };
+    return { status: String(response.status), body: parseJsonOrText(await response.text()) };
   } catch {
     return { status: null, body: null };
   }

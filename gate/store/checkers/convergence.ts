@@ -3,9 +3,9 @@
  * same values in the same order. Later roots may differ, because each node purges tombstones by itself.
  */
 import { hash } from 'node:crypto';
-import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, LAB, sometimes } from 'aethel-chaos/plugin';
 import type { Checker, Checking, Finding, Op } from 'aethel-chaos/plugin';
+import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { OBSERVED } from '../../observations.ts';
 
 export const convergence: Checker = {

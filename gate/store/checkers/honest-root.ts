@@ -5,9 +5,9 @@
  * The hashes follow docs/reference/protocol.md and use none of the node's code, which would hide its own bugs.
  */
 import { hash } from 'node:crypto';
-import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { judged, sometimes } from 'aethel-chaos/plugin';
 import type { Checker, Checking, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { OBSERVED } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
 

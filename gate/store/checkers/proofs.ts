@@ -2,10 +2,11 @@
  * P8: for every key there is a proof that a third party can check offline. Each proof in the history must lead to a
  * root that its node has signed, and must prove what the node answered, siblings included.
  */
+import { Calls, judged, sometimes } from 'aethel-chaos/plugin';
+import type { Checker, Violation } from 'aethel-chaos/plugin';
 import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
-import { Calls, jsonOrText, judged, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, Violation } from 'aethel-chaos/plugin';
+import { parseJsonOrText } from '../../util/json.ts';
 import { labelOf } from '../../keys.ts';
 import { STORE } from '../calls.ts';
 
@@ -24,7 +25,7 @@ export const proofs: Checker = {
         const [{ endedAt: at, node }, { key }, { found, proof, signer }] = [call, call.input, call.output];
         const proven = verifyDocument(proof, signer as NodeId);
         const records = proven.ok && proven.winner !== null ? [proven.winner, ...proven.siblings] : [];
-        const labels = records.map(({ value }) => (value === null ? null : labelOf(jsonOrText(value))));
+        const labels = records.map(({ value }) => (value === null ? null : labelOf(parseJsonOrText(value))));
         if (proven.ok && proven.key === key && textOf(labels) === textOf(found.values))
           counts[typeof labels[0] === 'string' ? 'present' : 'absent'] += 1;
         else if (proven.ok)

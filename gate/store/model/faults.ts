@@ -2,9 +2,9 @@
  * What the faults of a history mean for the store. Every excuse ends, most with the next recovery, so the end of a long
  * history is judged as strictly as its start. Times are on the history's clock, and may be infinite.
  */
+import { holdsGrudge } from 'aethel-chaos/plugin';
 import { cutsLink, excuses, isAnythingStarted } from '../../windows.ts';
 import type { FaultWindow } from '../../windows.ts';
-import { holdsGrudge } from 'aethel-chaos/plugin';
 import type { Write } from '../writes.ts';
 
 /** For how long a member counts after SIGTERM, and while it is silent (docs/how-to/members.md). */

@@ -3,10 +3,10 @@
  * (key.ts), and names the property that a wrong answer breaks. It judges when the final reads begin: a fault is
  * recorded only after it has begun.
  */
-import { isReserved } from '../../../node/protocol/state/reserved.ts';
-import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
 import { Calls, LAB } from 'aethel-chaos/plugin';
 import type { Call, CallOf, Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import { isReserved } from '../../../node/protocol/state/reserved.ts';
+import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
 import { FaultWindows } from '../../windows.ts';
 import { writesOf } from '../writes.ts';
 import type { Write } from '../writes.ts';

@@ -2,7 +2,7 @@
 import axios from 'axios';
 import type { LieName } from '../../../sim/lies/table.ts';
 import { StatusResponse } from '../../../node/http/schemas.ts';
-import { poll } from 'aethel-chaos/plugin';
+import { poll } from '../../../chaos/core/util/poll.ts';
 import type { ContainerCluster } from '../../../gate/cluster/containers/cluster.ts';
 import type { ProcessCluster } from '../../../gate/cluster/processes/cluster.ts';
 import type { Guest } from '../../../gate/cluster/cluster.ts';

@@ -1,12 +1,13 @@
 /** Lets one adversary attack a new cluster. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newRunId, NodeStartError } from 'aethel-chaos/plugin';
+import { NodeStartError } from 'aethel-chaos/plugin';
 import type { Backend } from 'aethel-chaos/plugin';
+import { newRunId } from '../../../chaos/core/run/run-directory.ts';
 import { openCluster } from '../../../gate/cluster/open.ts';
 import type { Build } from '../../../gate/target.ts';
 import type { Adversary } from './adversary.ts';
-import { Arena, ViolationError, HONEST } from './arena.ts';
+import { Arena, HONEST, ViolationError } from './arena.ts';
 import { Operator } from './operator.ts';
 
 /**
