@@ -1,7 +1,7 @@
 /** The workload `actions`: what an operator or an intruder does in a scenario. Other workloads judge the effects. */
 import { z } from 'zod';
-import { namedBy } from 'aethel-chaos/plugin';
-import type { ActionStep, Hold, Step, Workload } from 'aethel-chaos/plugin';
+import { getNamedNodes } from 'aethel-chaos/plugin';
+import type { ScheduledAction, Hold, ScheduledStep, TargetWorkload } from 'aethel-chaos/plugin';
 import { type Context, contextOf } from './context.ts';
 import { eventually } from './eventually.ts';
 import { whyNotOwn } from './faults/own-cluster.ts';
@@ -19,7 +19,7 @@ interface Action {
   whyNot?(cluster: Context['cluster']): string | null;
 
   /** Called for all nodes of the step at once. */
-  perform(context: Context, member: Member, fields: ActionStep['fields'], hold: Hold): Promise<void>;
+  perform(context: Context, member: Member, fields: ScheduledAction['fields'], hold: Hold): Promise<void>;
 }
 
 const Mode = z.enum(['P2P', 'HTTP']);
@@ -83,7 +83,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   },
 };
 
-export const actionsWorkload: Workload = {
+export const actionsWorkload: TargetWorkload = {
   name: 'actions',
   actions: ACTIONS,
   checkers: () => [],
@@ -112,13 +112,14 @@ function whyNoPorts({ clientOf }: Context['cluster']): string | null {
 }
 
 /** Rejects a `force` that is cut short: another `force` or a restart of the node ends it. */
-export function problemOfActions(steps: readonly Step[]): string | null {
-  const isForce = (step: Step): step is ActionStep => step.do === 'action' && step.action === 'force';
-  const disturbed = (step: Step): readonly string[] => {
+export function problemOfActions(steps: readonly ScheduledStep[]): string | null {
+  const isForce = (step: ScheduledStep): step is ScheduledAction =>
+    step.do === 'action' && step.action === 'force';
+  const disturbed = (step: ScheduledStep): readonly string[] => {
     if (step.do === 'action') return isForce(step) ? step.nodes : [];
-    return step.spec.kind === 'partition' ? [] : namedBy(step.spec);
+    return step.spec.kind === 'partition' ? [] : getNamedNodes(step.spec);
   };
-  const isCutShort = (force: ActionStep): boolean =>
+  const isCutShort = (force: ScheduledAction): boolean =>
     steps.some(
       (other) =>
         other !== force &&

@@ -1,6 +1,6 @@
 /** What the lattice's workloads share in a run: a client for every node, an observer, and the unique facts. */
 import PQueue from 'p-queue';
-import type { Lab, Schedule } from 'aethel-chaos/plugin';
+import type { RunContext, Schedule } from 'aethel-chaos/plugin';
 import { smallLimitsOf } from '../node/protocol/small-limits.ts';
 import { LatticeClient } from './cluster/client.ts';
 import type { OpenedCluster } from './cluster/open.ts';
@@ -16,7 +16,7 @@ import { Settings } from './settings.ts';
 import { UniqueFacts } from './store/unique-facts.ts';
 import { Recorder } from './store/recorder.ts';
 
-export interface Context extends Lab {
+export interface Context extends RunContext {
   readonly cluster: OpenedCluster;
   readonly members: readonly Member[];
   /** one for each node and each other token; none on simulated nodes */
@@ -39,16 +39,16 @@ export interface Context extends Lab {
 /** Above the limit of an answer, so that a slow node does not look like a silent one. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-const CONTEXTS = new WeakMap<Lab, Context>();
+const CONTEXTS = new WeakMap<RunContext, Context>();
 
 /** The one context of this run. Its observer polls from the first call on, until `closeContext`. */
-export function contextOf(lab: Lab, schedule: Schedule): Context {
+export function contextOf(lab: RunContext, schedule: Schedule): Context {
   const context = CONTEXTS.get(lab) ?? open(lab, schedule);
   CONTEXTS.set(lab, context);
   return context;
 }
 
-function open(lab: Lab, { settings, seed }: Schedule): Context {
+function open(lab: RunContext, { settings, seed }: Schedule): Context {
   const parsed = Settings.parse(settings);
   const { clients, 'status-every': statusEveryMs, limits, 'time-limit-factor': timeLimitFactor } = parsed;
   const { stoppedMs, absenceMs } = smallLimitsOf(seed);

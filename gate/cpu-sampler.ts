@@ -1,5 +1,5 @@
 /** Records how long each node and the lab ran, and waited for a processor. ./unstarved-clock.ts reads the samples. */
-import type { Lab } from 'aethel-chaos/plugin';
+import type { RunContext } from 'aethel-chaos/plugin';
 import type { LatticeCluster } from './cluster/cluster.ts';
 import { localCpuTimes } from './cluster/cpu-times.ts';
 import type { ClusterCpuTimes, CpuTimes } from './cluster/cpu-times.ts';
@@ -16,7 +16,7 @@ export interface LocalProcess {
 
 /** Does nothing with simulated nodes. @param others are sampled like nodes. @returns how to stop it */
 export function sampleCpu(
-  lab: Lab,
+  lab: RunContext,
   cluster: LatticeCluster,
   others: () => Iterable<LocalProcess>,
 ): () => Promise<void> {

@@ -1,6 +1,6 @@
 /** What the lab observes of the lattice's nodes besides the calls of clients: the events of the process `lattice`. */
 import { z } from 'zod';
-import { eventType, nodeEventType } from 'aethel-chaos/plugin';
+import { defineEvent, defineNodeEvent } from 'aethel-chaos/plugin';
 import { LongText, ShortText } from './history-fields.ts';
 import { Found, key, label, listOf } from './store/calls.ts';
 
@@ -60,10 +60,10 @@ export type CpuSample = z.infer<typeof CpuSample>;
 
 export const OBSERVED = {
   /** the nodes have small limits: a stopped member counts for `stoppedMs`, and a silent one for `absenceMs` */
-  limits: eventType('lattice', 'limits', z.strictObject({ stoppedMs: count, absenceMs: count })),
-  cpu: eventType('lattice', 'cpu', CpuSample),
+  limits: defineEvent('lattice', 'limits', z.strictObject({ stoppedMs: count, absenceMs: count })),
+  cpu: defineEvent('lattice', 'cpu', CpuSample),
   /** the scenario multiplies the checkers' time limits by this number */
-  timeLimitFactor: eventType('lattice', 'time-limit-factor', z.int().min(1).max(5)),
+  timeLimitFactor: defineEvent('lattice', 'time-limit-factor', z.int().min(1).max(5)),
   /** this key was readable on the node for the first time */
   seen: observation('seen', key),
   /** a change in a node's status; `p2pUp` and `httpUp` count the peers that are alive or suspect */
@@ -81,12 +81,12 @@ export const OBSERVED = {
   /** for how long the node has at least lacked an acknowledged write of another, in ms, whenever that class changes */
   behind: observation('behind', count),
   /** with all clients waiting, every node has reported this root */
-  rootsMet: eventType('lattice', 'roots-met', root),
+  rootsMet: defineEvent('lattice', 'roots-met', root),
   /** the operator forces a lung, or returns to automatic (null) */
   force: observation('force', lung.nullable()),
   probe: observation('probe', Probe),
   /** one part of the audit after a recovery: what was still wrong at its time limit; empty: nothing */
-  audit: eventType(
+  audit: defineEvent(
     'lattice',
     'audit',
     z.strictObject({
@@ -96,7 +96,7 @@ export const OBSERVED = {
     }),
   ),
   /** how many seeds of the simulator were played, and those that failed; `promise` null: something has thrown */
-  swarm: eventType(
+  swarm: defineEvent(
     'lattice',
     'swarm',
     z.strictObject({
@@ -126,5 +126,5 @@ export const OBSERVED = {
 };
 
 function observation<Value>(f: string, schema: z.ZodType<Value>) {
-  return nodeEventType('lattice', f, schema);
+  return defineNodeEvent('lattice', f, schema);
 }

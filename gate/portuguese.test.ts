@@ -9,7 +9,7 @@ import { remarksOf, tablesOf, totalOf } from '../chaos/report/gate.ts';
 import type { Attempt, Gate } from '../chaos/core/run/results.ts';
 import { claimsOf } from '../chaos/core/scenario/file.ts';
 import { inPortuguese } from '../chaos/report/translation.ts';
-import { checkersOf } from '../chaos/core/run/judgement.ts';
+import { listCheckers } from '../chaos/core/run/judgement.ts';
 import { PORTUGUESE } from '../chaos/report/portuguese.ts';
 import { CUT_LABELS, LATTICE_FAULTS } from './faults/index.ts';
 import { SCENARIOS } from './scenarios/index.ts';
@@ -20,13 +20,16 @@ const HYPOTHESES = Array.from(SCENARIOS.values(), ({ says }) => says);
 
 it('translates every claim and scenario of the lattice', () => {
   const claims = Object.fromEntries(Object.keys(claimsOf(LATTICE)).map((name) => [name, true] as const));
-  const texts = [...checkersOf(LATTICE, { claims, exceptions: {} }).map(({ claim }) => claim), ...HYPOTHESES];
+  const texts = [
+    ...listCheckers(LATTICE, { claims, exceptions: {} }).map(({ claim }) => claim),
+    ...HYPOTHESES,
+  ];
   expect(texts.filter((text) => inPortuguese(text, translations) === text)).toEqual([]);
 });
 
 it('translates the claims of any target without the lattice', () => {
   const all = Object.fromEntries(Object.keys(claimsOf(ANY_TARGET)).map((name) => [name, 1]));
-  const claims = checkersOf(ANY_TARGET, { claims: all, exceptions: {} }).map(({ claim }) => claim);
+  const claims = listCheckers(ANY_TARGET, { claims: all, exceptions: {} }).map(({ claim }) => claim);
   expect(claims.filter((text) => inPortuguese(text) === text)).toEqual([]);
 });
 

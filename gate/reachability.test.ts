@@ -1,7 +1,7 @@
 import { faultFacts } from '../test/support/lab/fault-facts.ts';
 import type { FaultSpec } from '../chaos/core/fault-spec.ts';
-import { split } from '../chaos/core/grudges.ts';
-import { FAULT } from '../chaos/core/history/events.ts';
+import { splitNodes } from '../chaos/core/grudges.ts';
+import { FAULT_EVENT } from '../chaos/core/history/events.ts';
 import { History } from '../chaos/core/history/history.ts';
 import { Reachability } from './reachability.ts';
 
@@ -33,7 +33,7 @@ it('expects NONE of an isolated, wiped node only if no revoked member can reach 
 });
 
 function createCut(side: readonly string[]): TimedFault {
-  const grudges = split(NODES, [side, NODES.filter((node) => !side.includes(node))]);
+  const grudges = splitNodes(NODES, [side, NODES.filter((node) => !side.includes(node))]);
   return [{ kind: 'partition', grudges, how: 'drop' }, 1_000, 2 * NOW];
 }
 
@@ -43,9 +43,9 @@ function computeModes(faults: readonly TimedFault[]) {
   history.listen((op) => reachability.add(op));
   for (const [id, [spec, fromMs, toMs]] of faults.entries()) {
     for (const phase of ['begun', 'complete'] as const)
-      history.add(FAULT.op({ id, phase, ...faultFacts(spec) }), fromMs);
+      history.add(FAULT_EVENT.op({ id, phase, ...faultFacts(spec) }), fromMs);
     for (const phase of ['lifted', 'gone'] as const)
-      history.add(FAULT.op({ id, phase, ...faultFacts(spec) }), toMs);
+      history.add(FAULT_EVENT.op({ id, phase, ...faultFacts(spec) }), toMs);
   }
   return NODES.map((node) => reachability.at(NOW).modeOf(node));
 }

@@ -2,8 +2,8 @@
  * What the faults in force leave possible: which mode each node should report, and between which nodes writes must
  * still travel. Checkers ask about the past; the workload `lungs` asks about now, to know what to wait for.
  */
-import { LAB, split } from 'aethel-chaos/plugin';
-import type { Op, OpOf } from 'aethel-chaos/plugin';
+import { LAB_EVENTS, splitNodes } from 'aethel-chaos/plugin';
+import type { Op, InferOp } from 'aethel-chaos/plugin';
 import type { SyncMode } from '../node/protocol/events.ts';
 import {
   cutsLink,
@@ -49,7 +49,7 @@ const FLAP_MS = 6_000;
 export class Reachability {
   readonly faults = new FaultWindows();
   readonly #nodes: readonly string[];
-  readonly #forces: OpOf<typeof OBSERVED.force>[] = [];
+  readonly #forces: InferOp<typeof OBSERVED.force>[] = [];
   /** by node: each change of its mode, and how often in a row it had flapped by then */
   readonly #modes = new Map<string, { at: number; mode: SyncMode; flaps: number }[]>();
   #backend = '';
@@ -63,7 +63,7 @@ export class Reachability {
     this.faults.add(op);
     if (OBSERVED.force.is(op)) this.#forces.push(op);
     if (OBSERVED.status.is(op)) this.#noteMode(op);
-    if (LAB.run.is(op)) this.#backend = op.value.backend;
+    if (LAB_EVENTS.run.is(op)) this.#backend = op.value.backend;
   }
 
   get isSimulated(): boolean {
@@ -176,7 +176,7 @@ export class Reachability {
     };
   }
 
-  #noteMode({ node, time: at, value: { mode } }: OpOf<typeof OBSERVED.status>): void {
+  #noteMode({ node, time: at, value: { mode } }: InferOp<typeof OBSERVED.status>): void {
     const changes = this.#modes.get(node) ?? [];
     const last = changes.at(-1) ?? { at, mode: null, flaps: 0 };
     if (last.mode === mode) return;
@@ -190,7 +190,7 @@ export class Reachability {
     return this.faults.all.flatMap((window): readonly FaultWindow[] => {
       if (window.spec.kind !== 'p2p-port-taken') return [window];
       const { nodes, completeAt } = window;
-      const grudges = split(this.#nodes, [this.#nodes.filter((node) => !nodes.includes(node))]);
+      const grudges = splitNodes(this.#nodes, [this.#nodes.filter((node) => !nodes.includes(node))]);
       return [
         { ...window, liftingAt: completeAt, liftedAt: completeAt, goneAt: completeAt },
         { ...window, nodes: [], spec: { kind: 'partition', grudges, ports: ['p2p'], how: 'reset' } },

@@ -1,5 +1,5 @@
-import { FAULT, LAB } from 'aethel-chaos/plugin';
-import type { Effect, FaultSpec, Op } from 'aethel-chaos/plugin';
+import { FAULT_EVENT, LAB_EVENTS } from 'aethel-chaos/plugin';
+import type { FaultEffect, FaultSpec, Op } from 'aethel-chaos/plugin';
 import { OBSERVED } from './observations.ts';
 import { LatticeSummarizer } from './scenario-summary.ts';
 
@@ -70,15 +70,15 @@ function createFault(
   spec: FaultSpec,
   begunAt: number,
   healedAt: number,
-  effect: Effect = 'links',
+  effect: FaultEffect = 'links',
 ): readonly Op[] {
   const facts = { id: 0, spec, label: '', effect, destroysState: false, nodes: spec.nodes ?? [] } as const;
   return [
-    { ...FAULT.op({ ...facts, phase: 'begun' }), time: begunAt },
-    { ...FAULT.op({ ...facts, phase: 'complete' }), time: begunAt + 100 },
-    { ...FAULT.op({ ...facts, phase: 'lifted' }), time: healedAt },
-    { ...FAULT.op({ ...facts, phase: 'gone' }), time: healedAt },
-    { ...LAB.mark.op('healed'), time: healedAt },
+    { ...FAULT_EVENT.op({ ...facts, phase: 'begun' }), time: begunAt },
+    { ...FAULT_EVENT.op({ ...facts, phase: 'complete' }), time: begunAt + 100 },
+    { ...FAULT_EVENT.op({ ...facts, phase: 'lifted' }), time: healedAt },
+    { ...FAULT_EVENT.op({ ...facts, phase: 'gone' }), time: healedAt },
+    { ...LAB_EVENTS.mark.op('healed'), time: healedAt },
   ];
 }
 

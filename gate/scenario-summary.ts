@@ -3,7 +3,7 @@
  * P2P when a fault takes P2P away and then returns, and the Merkle roots converge. Every time is the distance between
  * two operations of the history. If a scenario has several samples of a time, the line shows the slowest.
  */
-import { LAB } from 'aethel-chaos/plugin';
+import { LAB_EVENTS } from 'aethel-chaos/plugin';
 import type { Op, ScenarioSummarizer, ScenarioSummary } from 'aethel-chaos/plugin';
 import type { SyncMode } from '../node/protocol/events.ts';
 import { OBSERVED } from './observations.ts';
@@ -37,7 +37,7 @@ export class LatticeSummarizer implements ScenarioSummarizer {
   add(op: Op): void {
     this.#reachability.add(op);
     this.#lastOperationAt = Math.max(this.#lastOperationAt, op.time);
-    const mark = LAB.mark.is(op) ? op.value : null;
+    const mark = LAB_EVENTS.mark.is(op) ? op.value : null;
     if (mark === 'healed') this.#healTimes.push(op.time);
     if (mark === 'converged' || OBSERVED.rootsMet.is(op)) this.#equalRootsTimes.push(op.time);
   }

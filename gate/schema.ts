@@ -1,5 +1,5 @@
 /** What the lattice adds to the scenario format: its nodes, its workloads, its faults and its settings. */
-import type { TargetSchema, Workload } from 'aethel-chaos/plugin';
+import type { TargetSchema, TargetWorkload } from 'aethel-chaos/plugin';
 import { actionsWorkload, problemOfActions } from './actions.ts';
 import { auditWorkload } from './audit/workload.ts';
 import { LATTICE_FAULTS } from './faults/index.ts';
@@ -29,11 +29,11 @@ export const LATTICE_SCHEMA: TargetSchema = {
   workloads: workloadsOf(),
   settings: Settings.shape,
   isMonitoring: (op) => MONITORING_EVENTS.some((event) => event.is(op)),
-  problemOf: problemOfActions,
+  findProblem: problemOfActions,
 };
 
 /** @param ledger another program than this checkout's ledger */
-export function workloadsOf(ledger?: string): readonly Workload[] {
+export function workloadsOf(ledger?: string): readonly TargetWorkload[] {
   return [
     storeWorkload,
     requestsWorkload,

@@ -2,7 +2,7 @@
  * Steps of every run. Each waits for one condition with a hard limit on the unstarved clock. Limits are generous, so
  * that a timeout means a broken node; budgets judge how fast it was.
  */
-import { LAB, LimitExceededError, NotSteadyError } from 'aethel-chaos/plugin';
+import { LAB_EVENTS, LimitExceededError, NotSteadyError } from 'aethel-chaos/plugin';
 import { isLinkedWithAll } from './cluster/linked.ts';
 import { poll } from './util/poll.ts';
 import { TOO_STARVED } from './unstarved-clock.ts';
@@ -128,7 +128,7 @@ export async function readFinals(context: Context): Promise<void> {
 
 async function untilConverged(context: Context, limitMs: number): Promise<void> {
   await untilEqual(context, limitMs);
-  context.history.add(LAB.mark.op('converged'));
+  context.history.add(LAB_EVENTS.mark.op('converged'));
 }
 
 /** Only statuses read from now on count, so that equal roots contain the last writes. @returns the root */

@@ -4,7 +4,7 @@ import type { PluginModule } from 'aethel-chaos/plugin';
 import { LATTICE_SERVICE } from './cluster/ports.ts';
 import { lattice } from './target.ts';
 
-export const subjectOf: PluginModule['subjectOf'] = ({ compose: [file = '', ...more], scale }) => {
+export const createSubject: PluginModule['createSubject'] = ({ compose: [file = '', ...more], scale }) => {
   if (path.basename(file) !== 'docker-compose.yml' || more.length > 0)
     throw new TypeError('use(lattice) needs Lab.compose() with the docker-compose.yml of Aethel Lattice');
   const { [LATTICE_SERVICE]: nodes = null, ...others } = scale;

@@ -4,8 +4,8 @@
  */
 import { availableParallelism } from 'node:os';
 import { z } from 'zod';
-import { judged, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, OpOf, Workload } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, InferOp, TargetWorkload } from 'aethel-chaos/plugin';
 import { NO_WISHES } from '../sim/draw.ts';
 import { swarm } from '../sim/swarm.ts';
 import { VirtualTime } from './cluster/simulated/time.ts';
@@ -20,7 +20,7 @@ const swarmHolds: Checker = {
   name: 'swarm',
   claim: 'simulated clusters keep their promises under random faults',
   begin() {
-    const seen: OpOf<typeof OBSERVED.swarm>['value'][] = [];
+    const seen: InferOp<typeof OBSERVED.swarm>['value'][] = [];
     return {
       add: (op) => void (OBSERVED.swarm.is(op) && seen.push(op.value)),
       verdict() {
@@ -32,7 +32,7 @@ const swarmHolds: Checker = {
           node: null,
         }));
         const promises = failed.flatMap(({ promise }) => promise ?? []);
-        return sometimes({ ...judged(violations, `${seeds} seeds`), promises }, [
+        return requireCoverage({ ...createFinding(violations, `${seeds} seeds`), promises }, [
           seeds > 0,
           'no seed was played',
         ]);
@@ -41,7 +41,7 @@ const swarmHolds: Checker = {
   },
 };
 
-export const swarmWorkload: Workload = {
+export const swarmWorkload: TargetWorkload = {
   name: 'swarm',
   claims: { swarm: Claim },
   actions: { swarm: { fields: { seeds: Seeds } } },

@@ -1,5 +1,5 @@
 /** The lattice as a target of the lab. */
-import { checkersOf } from 'aethel-chaos/plugin';
+import { listCheckers } from 'aethel-chaos/plugin';
 import { describeEnvironment } from 'aethel-chaos/docker';
 import type { Target } from 'aethel-chaos/plugin';
 import { CHECKOUT, nodeImageOf } from './cluster/containers/image.ts';
@@ -38,9 +38,11 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     peerPorts: LATTICE_SCHEMA.layout(null).ports,
     // A round gives at least one sample of each time. The simulator is always exact.
     strictRounds: (scenario, backend) =>
-      backend !== 'simulated' && checkersOf(LATTICE_SCHEMA, scenario).includes(budgets) ? STRICT_SAMPLES : 1,
+      backend !== 'simulated' && listCheckers(LATTICE_SCHEMA, scenario).includes(budgets)
+        ? STRICT_SAMPLES
+        : 1,
     createSummarizer: (nodes) => new LatticeSummarizer(nodes),
-    builderOf: (nodes, backend) => {
+    formatBuilder: (nodes, backend) => {
       const scale = nodes === null ? '' : `.scale('node', ${nodes})`;
       const on = backend === 'processes' ? ".on('processes')" : '';
       return backend === 'simulated' ? null : `Lab.compose('docker-compose.yml').use(lattice)${scale}${on}`;

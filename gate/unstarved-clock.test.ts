@@ -1,4 +1,4 @@
-import { History, judged } from 'aethel-chaos/plugin';
+import { History, createFinding } from 'aethel-chaos/plugin';
 import type { Op } from 'aethel-chaos/plugin';
 import { starved } from '../test/support/lab/story.ts';
 import { MACHINE_TIME } from '../chaos/core/util/time.ts';
@@ -25,24 +25,28 @@ it('adds up the samples, and parts of them', () => {
 });
 
 it('says when it had to guess', () => {
-  expect(clockOf(second({ cluster: null })).qualify(judged([], 'fine')).detail).toContain('not measured');
+  expect(clockOf(second({ cluster: null })).qualify(createFinding([], 'fine')).detail).toContain(
+    'not measured',
+  );
 });
 
 it('makes a pass inconclusive if the machine was too starved, but not a failure', () => {
   const clock = clockOf(starved(0, 9_000));
   expect(clock.isLate(0, 9_000, 3_000)).toBe(false);
-  expect(clock.qualify(judged([], ''))).toMatchObject({
+  expect(clock.qualify(createFinding([], ''))).toMatchObject({
     verdict: 'unknown',
     detail: expect.stringContaining('too starved'),
   });
-  expect(clock.qualify(judged([{ what: 'lost', at: null, node: null }], '')).verdict).toBe('fail');
+  expect(clock.qualify(createFinding([{ what: 'lost', at: null, node: null }], '')).verdict).toBe('fail');
 });
 
 it("multiplies time limits by the scenario's factor, and reports that", () => {
   const clock = clockOf({ ...OBSERVED.timeLimitFactor.op(3), time: 0 }, starved(0, 10_000, 0));
   expect(clock.isLate(0, 8_900, 3_000)).toBe(false);
   expect(clock.isLate(0, 9_100, 3_000)).toBe(true);
-  expect(clock.qualify(judged([], 'fine')).detail).toBe('fine; the scenario multiplies time limits by 3');
+  expect(clock.qualify(createFinding([], 'fine')).detail).toBe(
+    'fine; the scenario multiplies time limits by 3',
+  );
 });
 
 it('lets a wait count only sampled time, and end on a machine that stays starved', () => {

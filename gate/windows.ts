@@ -1,6 +1,6 @@
 /** The faults of a history as time windows, and what each kind excuses. All checkers use these same rules. */
-import { coversPort, Effect, FAULT, isCut, LAB } from 'aethel-chaos/plugin';
-import type { FaultFacts, Op, OpOf } from 'aethel-chaos/plugin';
+import { coversPort, FaultEffect, FAULT_EVENT, isCut, LAB_EVENTS } from 'aethel-chaos/plugin';
+import type { FaultFacts, Op, InferOp } from 'aethel-chaos/plugin';
 
 export interface FaultWindow extends Omit<FaultFacts, 'label'> {
   readonly id: number;
@@ -27,10 +27,10 @@ export class FaultWindows {
   }
 
   add(op: Op): void {
-    if (LAB.mark.is(op) && op.value === 'recovered')
+    if (LAB_EVENTS.mark.is(op) && op.value === 'recovered')
       for (const window of this.all.filter(({ recoveredAt }) => recoveredAt === Infinity))
         this.#windows.set(window.id, { ...window, recoveredAt: op.time });
-    if (!FAULT.is(op)) return;
+    if (!FAULT_EVENT.is(op)) return;
     const [{ id, phase, spec, nodes, effect, destroysState }, at] = [op.value, op.time];
     const known = this.#windows.get(id) ?? {
       id,
@@ -51,7 +51,7 @@ export class FaultWindows {
 }
 
 function timesOf(
-  phase: OpOf<typeof FAULT>['value']['phase'],
+  phase: InferOp<typeof FAULT_EVENT>['value']['phase'],
   at: number,
   { liftingAt }: FaultWindow,
 ): Partial<FaultWindow> {
@@ -72,7 +72,7 @@ function timesOf(
 }
 
 /** Effects during which a node may not answer. */
-const DOWN: readonly Effect[] = ['stopped', 'frozen', 'restarted'];
+const DOWN: readonly FaultEffect[] = ['stopped', 'frozen', 'restarted'];
 
 /** It is unknown over which lung the node can be reached. */
 export function isBlurred(windows: readonly FaultWindow[], node: string, from: number, to: number): boolean {
@@ -98,7 +98,7 @@ export function excuses(
   node: string,
   operations: 'reads' | 'writes',
 ): readonly FaultWindow[] {
-  const effects: readonly Effect[] = [
+  const effects: readonly FaultEffect[] = [
     ...DOWN,
     'blurred',
     ...(operations === 'reads' ? [] : ['no-writes' as const]),

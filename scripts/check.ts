@@ -10,6 +10,7 @@ const PARTS = {
   arrows: 'depcruise node client ledger sim chaos gate demo scripts test bench',
   unused: 'knip',
   docs: 'node scripts/docs/main.ts',
+  api: 'node scripts/api-report.ts --check',
   traces: 'node sim/trace-hashes.ts',
   test: 'npm test',
 };

@@ -2,7 +2,7 @@ import http from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { quantile } from '../../chaos/core/util/quantile.ts';
-import { evidenceOf } from '../../chaos/core/fault.ts';
+import { createEvidence } from '../../chaos/core/fault.ts';
 import type { Fault } from '../../chaos/core/fault.ts';
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
 import type { LatticeEvent, LinkState } from '../../node/protocol/events.ts';
@@ -163,13 +163,13 @@ class FakeBackend {
         void this.#inject();
         return { beganAt, completeAt: beganAt };
       },
-      evidence: async () => evidenceOf([{ claim: 'it takes effect', holds: this.takesEffect }], nothing),
+      evidence: async () => createEvidence([{ claim: 'it takes effect', holds: this.takesEffect }], nothing),
       lift: async () => {
         const liftedAt = Date.now();
         void this.#lift();
         return liftedAt;
       },
-      heal: async () => evidenceOf([{ claim: 'it is gone', holds: true }], nothing),
+      heal: async () => createEvidence([{ claim: 'it is gone', holds: true }], nothing),
     };
   }
 

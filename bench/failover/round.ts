@@ -4,7 +4,7 @@
  *
  *   fault ─ detected ─ mode switched ─ first write crosses          lifted ─ first link ─ back in P2P ─ roots equal
  */
-import type { Injected } from '../../chaos/core/fault.ts';
+import type { InjectionTimes } from '../../chaos/core/fault.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
 import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
 import type { FaultWatch } from '../../chaos/core/workload.ts';
@@ -184,7 +184,7 @@ class Timeline {
     return value === mode && at >= since && this.#others.every((other) => isDead(this.#victim, other, since));
   }
 
-  timesOf({ beganAt, completeAt }: Injected): Round['ms'] {
+  timesOf({ beganAt, completeAt }: InjectionTimes): Round['ms'] {
     const { probe } = this.#observed;
     const from = (at: number): number => Math.max(0, at - beganAt);
     const now = Date.now();

@@ -1,6 +1,6 @@
 /** Nodes in the lab's containers, cut apart by the lab's partition. */
 import { withFaults } from '../../gate/cluster/open.ts';
-import { split } from '../../chaos/core/grudges.ts';
+import { splitNodes } from '../../chaos/core/grudges.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
 import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
 import { LatticeClient } from '../../gate/cluster/client.ts';
@@ -40,7 +40,7 @@ export async function startContainers({
     nodes,
     cut: async () => {
       const names = cluster.nodes.map(({ name }) => name);
-      const grudges = split(names, [names.slice(0, minority), names.slice(minority)]);
+      const grudges = splitNodes(names, [names.slice(0, minority), names.slice(minority)]);
       const spec = { kind: 'partition', grudges, how: 'drop' } as const;
       const nemesis = new Nemesis(standaloneLab(cluster), [], NO_PROBES);
       const cut = await nemesis.inject({ do: 'fault', id: 1, at: 0, holdMs: 0, spec });

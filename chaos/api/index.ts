@@ -1,4 +1,7 @@
-/** The package aethel-chaos: the lab for tests that are written as code. ./jest.ts adds matchers. */
+/**
+ * The package aethel-chaos: the lab for tests that are written as code. ./jest.ts adds matchers, and ../plugin.ts and
+ * ../docker.ts add the parts for plug-ins. No name is exported twice; ../api-reports has them all.
+ */
 export {
   assertConverges,
   assertHolds,
@@ -7,22 +10,22 @@ export {
   assertReachesStatus,
 } from './checks.ts';
 export { Lab } from './lab.ts';
-export type { Fault, LabBuilder, LabNode, Who } from './lab.ts';
-export type { Aim, Link, Moment, Way } from './link.ts';
+export type { ActiveFault, LabBuilder, LabNode } from './lab.ts';
+export type { Link, RequestMatcher } from './link.ts';
 export type { Duration, NodeSelector } from './step-values.ts';
 export type { FaultStep, Step } from './steps.ts';
 export type {
   CheckResult,
   Claims,
-  Outcome,
+  LabResult,
   Plugin,
   Probe,
   Service,
-  SweepChoices,
-  Swept,
+  SweepOptions,
+  SweepResult,
   TargetFields,
 } from './types.ts';
-export type { Adapter, Asked, Call } from '../workloads/adapter/adapter-types.ts';
+export type { Adapter, AdapterNode, AdapterCall } from '../workloads/adapter/adapter-types.ts';
 export type {
   CallContext,
   CallRecord,

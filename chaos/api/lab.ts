@@ -15,12 +15,12 @@ import { Link } from './link.ts';
 import type { Request, UncheckedStep } from './protocol.ts';
 import type { Duration, NodeSelector } from './step-values.ts';
 import type { FaultStep, Step } from './steps.ts';
-import type { Claims, Fields, Outcome, Plugin, SweepChoices, Swept, TargetFields } from './types.ts';
+import type { Claims, Fields, LabResult, Plugin, SweepOptions, SweepResult, TargetFields } from './types.ts';
 import { outlineOf } from '../workloads/custom/host.ts';
 import type { Check, CustomFault, Extensions, NodeHandle, Workload } from '../workloads/custom/types.ts';
 
 /** Nodes; or the name of a node, of a service, or of a role such as `leader`, `minority` or `all`. */
-export type Who = LabNode | string | readonly (LabNode | string)[];
+type NodeReferences = LabNode | string | readonly (LabNode | string)[];
 
 export interface LabNode extends NodeHandle {
   /**
@@ -35,7 +35,7 @@ export interface LabNode extends NodeHandle {
 }
 
 /** A fault in force. Leaving the block of `await using` heals it. */
-export interface Fault extends AsyncDisposable {
+export interface ActiveFault extends AsyncDisposable {
   /** those that its step named */
   readonly nodes: readonly LabNode[];
   /**
@@ -46,7 +46,7 @@ export interface Fault extends AsyncDisposable {
 }
 
 /** `signal` closes the lab. `progress` gets a line for each slow step. */
-type Starting = { readonly signal?: AbortSignal; readonly progress?: (line: string) => void };
+type StartOptions = { readonly signal?: AbortSignal; readonly progress?: (line: string) => void };
 
 /** A started container of testcontainers, or the id of any container that runs. */
 type Container = { getId(): string } | string;
@@ -88,7 +88,7 @@ export class Lab<Own = never> implements AsyncDisposable {
   readonly seed: number;
   readonly #run: LabRun;
   readonly #builder: Pick<LabBuilder, 'sweep'>;
-  #outcome: Promise<Outcome> | undefined;
+  #outcome: Promise<LabResult> | undefined;
 
   /** Not public: `start` of a builder makes a lab. */
   constructor(
@@ -124,7 +124,11 @@ export class Lab<Own = never> implements AsyncDisposable {
    * The TCP traffic from one service or node to another. No address changes.
    * @param from `test`: your own clients, which dial `endpoint()` or `url`. @param options `port`: the only role
    */
-  link(from: Who, to: Who, { port }: { readonly port?: string } = {}): Link<Fault> {
+  link(
+    from: NodeReferences,
+    to: NodeReferences,
+    { port }: { readonly port?: string } = {},
+  ): Link<ActiveFault> {
     const ends = { link: namesOf(to), from: namesOf(from), ...(port !== undefined && { ports: [port] }) };
     return new Link(
       (fields) => this.#inject({ ...ends, ...fields }),
@@ -134,29 +138,29 @@ export class Lab<Own = never> implements AsyncDisposable {
 
   /** Cuts these nodes off from all others, but not from the lab's probes. @param options `port`: only this role */
   partition(
-    who: Who,
+    who: NodeReferences,
     options: {
       readonly port?: string;
       readonly direction?: 'in' | 'out';
       readonly how?: 'drop' | 'reset';
     } = {},
-  ): Promise<Fault> {
+  ): Promise<ActiveFault> {
     const { port, ...rest } = options;
     return this.#inject({ isolate: namesOf(who), ...(port !== undefined && { ports: [port] }), ...rest });
   }
 
   /** Delays their traffic with other nodes, in each direction. */
-  latency(who: Who, by: Duration): Promise<Fault> {
+  latency(who: NodeReferences, by: Duration): Promise<ActiveFault> {
     return this.#inject({ latency: namesOf(who), by });
   }
 
   /** SIGKILL. They start again at the heal. */
-  kill(who: Who): Promise<Fault> {
+  kill(who: NodeReferences): Promise<ActiveFault> {
     return this.#inject({ kill: namesOf(who) });
   }
 
   /** Their processes stand still, and their sockets stay open. */
-  freeze(who: Who): Promise<Fault> {
+  freeze(who: NodeReferences): Promise<ActiveFault> {
     return this.#inject({ freeze: namesOf(who) });
   }
 
@@ -164,11 +168,11 @@ export class Lab<Own = never> implements AsyncDisposable {
    * Any fault, as a step of a scenario without its times: `{ 'power-loss': 'all' }`. Resolves when it is in force.
    * Unless another one is in force, the clients first work undisturbed for two seconds; in a shared project, for one.
    */
-  inject(step: FaultStep<Own>): Promise<Fault> {
+  inject(step: FaultStep<Own>): Promise<ActiveFault> {
     return this.#inject(step);
   }
 
-  async #inject(step: UncheckedStep): Promise<Fault> {
+  async #inject(step: UncheckedStep): Promise<ActiveFault> {
     const { id, nodes } = await this.#run.call('inject', step);
     let healing: Promise<void> | undefined;
     const heal = (): Promise<void> => (healing ??= this.#run.call('heal', id));
@@ -187,12 +191,12 @@ export class Lab<Own = never> implements AsyncDisposable {
    * Heals all faults, stops the clients, reads the final state, removes the system and judges the history. The checks
    * of claims call it. Idempotent.
    */
-  finish(): Promise<Outcome> {
+  finish(): Promise<LabResult> {
     return (this.#outcome ??= this.#run.call('finish'));
   }
 
   /** Closes this lab, because a sweep needs projects of its own, and calls `sweep` of its builder. */
-  async sweep(options: SweepChoices & Starting = {}): Promise<Swept> {
+  async sweep(options: SweepOptions & StartOptions = {}): Promise<SweepResult> {
     await this.close();
     return this.#builder.sweep(options);
   }
@@ -299,7 +303,7 @@ export class LabBuilder<Own = never> {
   }
 
   /** Resolves when the system serves and the clients work. */
-  start(options: Starting = {}): Promise<Lab<Own>> {
+  start(options: StartOptions = {}): Promise<Lab<Own>> {
     return this.#open(
       options,
       async (run, request) => new Lab<Own>(run, this, await run.call('start', request)),
@@ -310,7 +314,7 @@ export class LabBuilder<Own = never> {
    * Records the messages, system calls and services of a clean run, and breaks each once. That takes minutes.
    * @throws AssertionError with the findings and their steps; InconclusiveError for any other verdict but a pass
    */
-  async sweep({ signal, progress, ...choices }: SweepChoices & Starting = {}): Promise<Swept> {
+  async sweep({ signal, progress, ...choices }: SweepOptions & StartOptions = {}): Promise<SweepResult> {
     const swept = await this.#open(
       { ...(signal && { signal }), ...(progress && { progress }) },
       async (run, request) => {
@@ -324,7 +328,7 @@ export class LabBuilder<Own = never> {
     throw swept.verdict === 'fail' ? new AssertionError({ message }) : new InconclusiveError(message);
   }
 
-  async #open<T>(options: Starting, begin: (run: LabRun, request: Request) => Promise<T>): Promise<T> {
+  async #open<T>(options: StartOptions, begin: (run: LabRun, request: Request) => Promise<T>): Promise<T> {
     const { signal, progress = () => undefined } = options;
     signal?.throwIfAborted();
     const outline = outlineOf(this.#extensions);
@@ -368,6 +372,6 @@ export class LabBuilder<Own = never> {
   }
 }
 
-function namesOf(who: Who): readonly string[] {
+function namesOf(who: NodeReferences): readonly string[] {
   return [who].flat().map((one) => (typeof one === 'string' ? one : one.name));
 }

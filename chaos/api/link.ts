@@ -3,13 +3,13 @@ import type { UncheckedStep } from './protocol.ts';
 import type { Duration } from './step-values.ts';
 
 /** `request`: from the client to the server. `answer`: back. */
-export interface Way {
+type LinkDirection = {
   /** default: both */
   readonly on?: 'request' | 'answer';
-}
+};
 
 /** Which requests a fault hits. A request is what the client sends in one piece; its answer is what comes back next. */
-export interface Aim {
+export interface RequestMatcher {
   /** Its first 8 KiB, as UTF-8, must contain this text in this case, match this pattern, or pass this function. */
   readonly match?: string | RegExp | ((request: string) => boolean);
   /** a method and a path of plain HTTP, like `POST /orders/*` */
@@ -19,16 +19,16 @@ export interface Aim {
 }
 
 /** `request` (default): before the server has acted. `answer`: afterwards. */
-export type Moment = Way & Aim;
+type RequestFaultOptions = LinkDirection & RequestMatcher;
 
 /** Each method resolves when its fault is in force. `heal` of that throws unless it has hit traffic. */
-export class Link<Fault> {
-  readonly #inject: (fields: UncheckedStep) => Promise<Fault>;
+export class Link<Handle> {
+  readonly #inject: (fields: UncheckedStep) => Promise<Handle>;
   readonly #register: (predicate: (request: string) => boolean) => number;
 
   /** Not public: `lab.link` makes one. */
   constructor(
-    inject: (fields: UncheckedStep) => Promise<Fault>,
+    inject: (fields: UncheckedStep) => Promise<Handle>,
     register: (predicate: (request: string) => boolean) => number,
   ) {
     this.#inject = inject;
@@ -36,66 +36,66 @@ export class Link<Fault> {
   }
 
   /** All data arrives later, in each direction, also on connections that are open. */
-  latency(by: Duration, options: Way & { readonly jitter?: Duration } = {}): Promise<Fault> {
+  latency(by: Duration, options: LinkDirection & { readonly jitter?: Duration } = {}): Promise<Handle> {
     return this.#inject({ ...options, latency: by });
   }
 
   /** For each connection. */
-  rate(bytesPerSecond: number, options: Way = {}): Promise<Fault> {
+  rate(bytesPerSecond: number, options: LinkDirection = {}): Promise<Handle> {
     return this.#inject({ ...options, rate: bytesPerSecond });
   }
 
   /** Nothing arrives until the heal, and nobody is told. */
-  blackHole(options: Way = {}): Promise<Fault> {
+  blackHole(options: LinkDirection = {}): Promise<Handle> {
     return this.#inject({ ...options, 'black-hole': true });
   }
 
   /** Open and new connections are reset. */
-  reset(options: Readonly<Record<string, never>> = {}): Promise<Fault> {
+  reset(options: Readonly<Record<string, never>> = {}): Promise<Handle> {
     return this.#inject({ ...options, reset: true });
   }
 
   /** A connection is closed when so many more bytes have passed in one direction. */
-  closeAfter(bytes: number, options: Way = {}): Promise<Fault> {
+  closeAfter(bytes: number, options: LinkDirection = {}): Promise<Handle> {
     return this.#inject({ ...options, 'close-after': bytes });
   }
 
   /** Data arrives in pieces of so many bytes, a millisecond apart. */
-  slice(bytes: number, options: Way = {}): Promise<Fault> {
+  slice(bytes: number, options: LinkDirection = {}): Promise<Handle> {
     return this.#inject({ ...options, slice: bytes });
   }
 
   /** The other side learns of a close so much later. */
-  slowClose(by: Duration, options: Way = {}): Promise<Fault> {
+  slowClose(by: Duration, options: LinkDirection = {}): Promise<Handle> {
     return this.#inject({ ...options, 'slow-close': by });
   }
 
   /** The server never gets the request, and the connection is closed. */
-  loseRequest(aim: Aim = {}): Promise<Fault> {
+  loseRequest(aim: RequestMatcher = {}): Promise<Handle> {
     return this.#aimed({ lose: 'request' }, aim);
   }
 
   /** The server acts, and the connection is closed in place of its answer. */
-  loseAnswer(aim: Aim = {}): Promise<Fault> {
+  loseAnswer(aim: RequestMatcher = {}): Promise<Handle> {
     return this.#aimed({ lose: 'answer' }, aim);
   }
 
   /** The connection is closed in the middle of the answer. */
-  halfAnswer(aim: Aim = {}): Promise<Fault> {
+  halfAnswer(aim: RequestMatcher = {}): Promise<Handle> {
     return this.#aimed({ lose: 'half-answer' }, aim);
   }
 
   /** Holds the request or its answer, at most until the heal. */
-  delay(by: Duration, options: Moment = {}): Promise<Fault> {
+  delay(by: Duration, options: RequestFaultOptions = {}): Promise<Handle> {
     return this.#aimed({ delay: by }, options);
   }
 
   /** The client of plain HTTP gets this status, without a body. */
-  status(status: number, options: Moment = {}): Promise<Fault> {
+  status(status: number, options: RequestFaultOptions = {}): Promise<Handle> {
     return this.#aimed({ status }, options);
   }
 
-  #aimed(effect: UncheckedStep, { match, ...options }: Moment): Promise<Fault> {
+  #aimed(effect: UncheckedStep, { match, ...options }: RequestFaultOptions): Promise<Handle> {
     if (match === undefined) return this.#inject({ ...options, ...effect });
     if (typeof match !== 'function' && typeof match !== 'string' && typeof match?.source !== 'string')
       return Promise.reject(new TypeError('match must be a text, a regular expression or a function'));

@@ -1,7 +1,7 @@
 /** What a test and its lab's process (../session) say to each other, as JSON over Node's IPC channel. */
 import { isNativeError } from 'node:util/types';
 import type { Invocation, Outline, Returned } from '../workloads/custom/host.ts';
-import type { Claims, Fields, Outcome, Plugin, SweepChoices, Swept, TargetFields } from './types.ts';
+import type { Claims, Fields, LabResult, Plugin, SweepOptions, SweepResult, TargetFields } from './types.ts';
 
 const ERROR_KEY = '$aethelError';
 
@@ -32,7 +32,7 @@ export interface Request {
 export interface Commands {
   start(request: Request): Promise<{ readonly nodes: readonly string[]; readonly seed: number }>;
   /** In place of `start`. */
-  sweep(request: Request, choices: SweepChoices): Promise<Swept>;
+  sweep(request: Request, choices: SweepOptions): Promise<SweepResult>;
   inject(step: UncheckedStep): Promise<{ readonly id: number; readonly nodes: readonly string[] }>;
   heal(id: number): Promise<void>;
   play(steps: readonly UncheckedStep[]): Promise<void>;
@@ -47,7 +47,7 @@ export interface Commands {
     command: readonly string[],
   ): Promise<{ readonly exitCode: number; readonly output: string }>;
   logs(node: string): Promise<string>;
-  finish(): Promise<Outcome>;
+  finish(): Promise<LabResult>;
   /** Ends the run without a verdict. Another `start` may follow. */
   end(): Promise<void>;
   /** Ends the run, and removes a shared project. */
@@ -79,7 +79,7 @@ export const RPC_OPTIONS = {
 /** The text of a failure: what is wrong, and how to look at it again. */
 export function describe(
   lines: readonly string[],
-  { diagnosis, seed, report }: Pick<Outcome, 'diagnosis' | 'seed' | 'report'>,
+  { diagnosis, seed, report }: Pick<LabResult, 'diagnosis' | 'seed' | 'report'>,
 ): string {
   return [...lines, ...diagnosis, `seed: ${seed}`, `report: ${report}`].join('\n');
 }

@@ -1,7 +1,7 @@
 /** The data of the API. Targets and steps have the same fields as in their files. */
 import type { Duration } from './step-values.ts';
 
-/** Names a plug-in for `use`. `plugin`: the URL of a module that exports `subjectOf`; see `aethel-chaos/plugin`. */
+/** Names a plug-in for `use`. `plugin`: the URL of a module that exports `createSubject`; see `aethel-chaos/plugin`. */
 export interface Plugin<Own = never> {
   readonly plugin: string;
   /** Never set. Its type declares the steps that the plug-in adds. */
@@ -46,8 +46,8 @@ export interface Probe {
   readonly tls?: boolean | 'insecure';
 }
 
-type Change = Probe & { readonly refused?: string };
-type Finding = Probe & { readonly value: string; readonly decode?: 'base64' };
+type WriteProbe = Probe & { readonly refused?: string };
+type ValueProbe = Probe & { readonly value: string; readonly decode?: 'base64' };
 
 export interface Service {
   readonly replicas?: number;
@@ -68,11 +68,11 @@ export interface TargetFields {
   readonly clients?: { readonly port: string; readonly every?: Duration; readonly timeout?: Duration };
   readonly steady?: Probe;
   readonly adapter?: {
-    readonly read: Finding & { readonly missing: string };
-    readonly write: Change;
-    readonly cas?: Change & { readonly mismatch?: string };
-    readonly list?: Finding;
-    readonly transfer?: Change;
+    readonly read: ValueProbe & { readonly missing: string };
+    readonly write: WriteProbe;
+    readonly cas?: WriteProbe & { readonly mismatch?: string };
+    readonly list?: ValueProbe;
+    readonly transfer?: WriteProbe;
     readonly balances?: Probe & { readonly value: string };
   };
   /** exports `workloads`, `checks`, `faults` or an `adapter`, which run in the lab's process */
@@ -93,7 +93,7 @@ export interface TargetFields {
   readonly claims?: Claims;
 }
 
-export interface SweepChoices {
+export interface SweepOptions {
   /** no trial begins after this time; default: all are played */
   readonly duration?: Duration | undefined;
   /** default: all three */
@@ -108,9 +108,9 @@ export interface SweepChoices {
   readonly resume?: string | undefined;
 }
 
-export interface Swept {
+export interface SweepResult {
   /** `pass`: no finding, every trial was played, and at least half of them reached their point */
-  readonly verdict: Outcome['verdict'];
+  readonly verdict: LabResult['verdict'];
   readonly findings: readonly {
     readonly checker: string;
     /** in words */
@@ -124,7 +124,7 @@ export interface Swept {
 }
 
 /** How a run ended. */
-export interface Outcome {
+export interface LabResult {
   readonly verdict: 'pass' | 'fail' | 'inconclusive' | 'unsupported' | 'error' | 'interrupted';
   /** why it is not a pass */
   readonly reasons: readonly string[];

@@ -14,7 +14,7 @@ import os from 'node:os';
 import path from 'node:path';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { expectCleanAfterDeath } from '../../test/support/lab/lab-death.ts';
-import { labelsOf } from '../backends/docker/engine.ts';
+import { getRunLabels } from '../backends/docker/engine.ts';
 import { makeScratchDirectory, writeRunFile } from '../backends/processes/run-file.ts';
 import { clean, cleanEngine } from './clean.ts';
 import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
@@ -52,10 +52,10 @@ describe('a run of another machine or PID namespace', () => {
   ])('with force=%s, an engine keeps %j', async (force, kept) => {
     const dead = { 'aethel.lab.harness': String(pid) };
     const labels = new Map([
-      ['dead', { ...labelsOf('dead'), ...dead }],
-      ['live', labelsOf('live')],
+      ['dead', { ...getRunLabels('dead'), ...dead }],
+      ['live', getRunLabels('live')],
       ['of-an-older-lab', { 'aethel.lab': 'of-an-older-lab', ...dead }],
-      ['theirs', { ...labelsOf('theirs'), ...dead, 'aethel.lab.pid-space': 'other' }],
+      ['theirs', { ...getRunLabels('theirs'), ...dead, 'aethel.lab.pid-space': 'other' }],
     ]);
     const said: string[] = [];
     const tally = await cleanEngine(engineWith(labels), force, (line) => said.push(line));

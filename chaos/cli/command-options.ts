@@ -1,6 +1,6 @@
 /** What the commands of the lab are given, once cli.ts has checked the command line. */
 import type { ExploreOptions } from '../explore/command.ts';
-import type { SweepChoices } from '../api/types.ts';
+import type { SweepOptions } from '../api/types.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import type { GateChoices, SeedChoice } from '../core/run/gate.ts';
 import type { GateScope } from '../core/run/results.ts';
@@ -60,7 +60,7 @@ export interface ExploreCommand extends ExploreOptions {
   readonly compose: readonly string[];
 }
 
-export interface SweepCommand extends SweepChoices, Pick<Choices, 'target' | 'nodes' | 'seed' | 'results'> {
+export interface SweepCommand extends SweepOptions, Pick<Choices, 'target' | 'nodes' | 'seed' | 'results'> {
   readonly command: 'sweep';
   /** Without a target: for one that it drafts. None: the project of this directory. */
   readonly compose: readonly string[];

@@ -1,6 +1,6 @@
 /** Which capabilities a service lacks because of its settings or its image. No container runs to find that out. */
 import type { ContainerRuntimeClient } from 'testcontainers';
-import { labelsOf } from '../backends/docker/engine.ts';
+import { getRunLabels } from '../backends/docker/engine.ts';
 import type { Container } from '../backends/docker/engine.ts';
 import type { Capability } from '../core/cluster.ts';
 import type { Project } from './project.ts';
@@ -42,7 +42,7 @@ export async function lacksInImage(
     .createContainer({
       Image: image,
       Cmd: ['none'],
-      Labels: labelsOf(runId),
+      Labels: getRunLabels(runId),
       HostConfig: { NetworkMode: 'none' },
     })
     .catch(() => null);

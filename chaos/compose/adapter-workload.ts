@@ -1,8 +1,8 @@
 /** The workload of a target's adapter, or of its steady probe: from the first success to the final reads. */
 import { NotSteadyError } from '../core/lab.ts';
-import type { Lab } from '../core/lab.ts';
+import type { RunContext } from '../core/lab.ts';
 import { pollProblem } from '../core/util/poll.ts';
-import type { Clients, Workload } from '../core/workload.ts';
+import type { WorkloadClients, TargetWorkload } from '../core/workload.ts';
 import { READBACK } from '../workloads/adapter/adapter-lines.ts';
 import type { Readback } from '../workloads/adapter/adapter-lines.ts';
 import { AdapterClients } from '../workloads/adapter/clients.ts';
@@ -21,7 +21,7 @@ const OVERWRITE_LIMIT_MS = 10_000;
 const LOOK_EVERY_MS = 200;
 
 /** @param whyNot see `adapterChecks` */
-export function adapterWorkload(whyNot?: (claim: string) => string | null): Workload {
+export function adapterWorkload(whyNot?: (claim: string) => string | null): TargetWorkload {
   return {
     ...adapterChecks(whyNot),
     open: (lab, schedule) =>
@@ -32,7 +32,7 @@ export function adapterWorkload(whyNot?: (claim: string) => string | null): Work
   };
 }
 
-function clientsOf(lab: Lab, hasBank: boolean): Clients | null {
+function clientsOf(lab: RunContext, hasBank: boolean): WorkloadClients | null {
   const { history, signal } = lab;
   const cluster = lab.cluster as TargetCluster;
   const { target, servers, variables } = cluster;

@@ -3,7 +3,7 @@
  * values consist of a-z, 0-9 and `-`, so no adapter has to escape them.
  */
 import { z } from 'zod';
-import type { Adapter, Call } from '../workloads/adapter/adapter-types.ts';
+import type { Adapter, AdapterCall } from '../workloads/adapter/adapter-types.ts';
 import { ask, isOk, isOneKind, ONE_KIND, Pattern, PROBE_FIELDS } from './probe.ts';
 import type { Probe } from './probe.ts';
 import type { Variables } from './template.ts';
@@ -69,7 +69,7 @@ export function adapterOf({ read, write, cas, list, transfer, balances }: Operat
 
 async function change(
   probe: z.infer<typeof Swap>,
-  call: Call,
+  call: AdapterCall,
   values: Variables,
 ): Promise<boolean | 'mismatch'> {
   const { node, key, variables, signal } = call;
@@ -88,7 +88,10 @@ async function change(
   throw notUnderstood(answer);
 }
 
-async function matchesOf(probe: Probe & { readonly value: RegExp }, { node, variables, signal }: Call) {
+async function matchesOf(
+  probe: Probe & { readonly value: RegExp },
+  { node, variables, signal }: AdapterCall,
+) {
   const answer = await ask(node, probe, variables, signal);
   if (!isOk(probe, answer)) throw notUnderstood(answer);
   return [...answer.matchAll(new RegExp(probe.value, 'gs'))];

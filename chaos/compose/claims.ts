@@ -1,18 +1,18 @@
 /** What a target file, its scenarios and its gate may claim. */
 import { z } from 'zod';
 import { claimsOf, exceptSchema } from '../core/scenario/file.ts';
-import { judged, unknown } from '../core/checker.ts';
+import { createFinding, createUnknownFinding } from '../core/checker.ts';
 import type { Checker } from '../core/checker.ts';
-import { eventType, ShortText } from '../core/history/op.ts';
-import { budgetOf } from '../core/history/properties.ts';
+import { defineEvent, ShortText } from '../core/history/op.ts';
+import { findBudgetMs } from '../core/history/properties.ts';
 import { Budget, Name } from '../core/util/files.ts';
-import type { Workload } from '../core/workload.ts';
+import type { TargetWorkload } from '../core/workload.ts';
 import { ADAPTER_LANES, OF_DATA } from '../workloads/adapter/index.ts';
 import { judging } from '../workloads/custom/index.ts';
 import { availability, recovery } from './times.ts';
 
 /** The workload of recovery, without its clients. */
-export const RECOVERY_CHECKS: Workload = {
+export const RECOVERY_CHECKS: TargetWorkload = {
   name: 'recovery',
   claims: {
     availability: Budget.describe(
@@ -22,14 +22,17 @@ export const RECOVERY_CHECKS: Workload = {
   },
   // `recovery` judges every run; its claim only adds a budget.
   checkers: (claims) => {
-    const outageMs = budgetOf(claims, 'availability');
-    return [...(outageMs === null ? [] : [availability(outageMs)]), recovery(budgetOf(claims, 'recovery'))];
+    const outageMs = findBudgetMs(claims, 'availability');
+    return [
+      ...(outageMs === null ? [] : [availability(outageMs)]),
+      recovery(findBudgetMs(claims, 'recovery')),
+    ];
   },
   open: () => null,
 };
 
 /** The victims of the faults that hit no needed node. */
-export const UNNEEDED = eventType('lab', 'unneeded', z.array(ShortText).readonly());
+export const UNNEEDED = defineEvent('lab', 'unneeded', z.array(ShortText).readonly());
 
 const needed: Checker = {
   name: 'needed',
@@ -40,8 +43,8 @@ const needed: Checker = {
       add: (op) => void (UNNEEDED.is(op) && (names = op.value)),
       verdict: () =>
         names.length === 0
-          ? judged([], 'no fault hit only services that the calls left alone')
-          : unknown(
+          ? createFinding([], 'no fault hit only services that the calls left alone')
+          : createUnknownFinding(
               `no call needed ${names.join(', ')}, so faults there prove nothing. Point \`steady\` at a page that ` +
                 'uses it, or add such a call to a workload. The claim `needed: false` switches this off',
             ),
@@ -50,7 +53,7 @@ const needed: Checker = {
 };
 
 /** The workload of ./needed.ts, without its clients. */
-export const NEEDED_CHECKS: Workload = {
+export const NEEDED_CHECKS: TargetWorkload = {
   name: 'needed',
   claims: { needed: z.boolean().optional().describe('each fault hits a service that the calls need') },
   checkers: (claims) => ('needed' in claims ? [needed] : []),
@@ -58,7 +61,7 @@ export const NEEDED_CHECKS: Workload = {
 };
 
 /** The adapter's workload, without its clients. @param whyNot why the target cannot test a claim; null: it can */
-export function adapterChecks(whyNot = (_claim: string): string | null => null): Workload {
+export function adapterChecks(whyNot = (_claim: string): string | null => null): TargetWorkload {
   const schemaOf = (problem: string | null) =>
     (problem === null ? z.boolean() : z.literal(false, problem)).optional();
   return {

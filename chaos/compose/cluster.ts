@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { ComposeCluster } from '../backends/docker/cluster.ts';
 import type { Replica } from '../backends/docker/cluster.ts';
-import { clockEnvironment, CLOCKS_DIRECTORY, lendClocks } from '../backends/docker/clock.ts';
-import { labelsOf } from '../backends/docker/engine.ts';
-import type { Inspection } from '../backends/docker/engine.ts';
+import { getClockEnvironment, CLOCKS_DIRECTORY, lendClocks } from '../backends/docker/clock.ts';
+import { getRunLabels } from '../backends/docker/engine.ts';
+import type { ContainerInspection } from '../backends/docker/engine.ts';
 import { localBaseImage } from '../backends/docker/image.ts';
 import type { NetworkHooks } from '../backends/docker/network/network.ts';
 import { standingProxies } from '../backends/docker/network/proxied.ts';
@@ -67,7 +67,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   /** Before that, a service may well exit until those that it needs are there. */
   #isOpen = false;
   #project: Project | undefined;
-  #inspections: Promise<readonly Inspection[]> | undefined;
+  #inspections: Promise<readonly ContainerInspection[]> | undefined;
 
   constructor(engine: ContainerRuntimeClient, target: Description, options: TargetClusterOptions) {
     super(engine, options.runId);
@@ -146,7 +146,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       ...this.#options,
       limitMib: this.target['copy-limit-mib'],
     });
-    const copy = await withCopiedMounts(copyOf(project, this.target, labelsOf(this.runId)), copier);
+    const copy = await withCopiedMounts(copyOf(project, this.target, getRunLabels(this.runId)), copier);
     const isolated = withVolumes(copy, this.target);
     const proxied = this.#proxied();
     if (proxied.length > 0)
@@ -260,7 +260,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     };
   }
 
-  protected nodesOf(replicas: readonly Replica[]): TargetNode[] {
+  protected createNodes(replicas: readonly Replica[]): TargetNode[] {
     return Object.entries(this.target.services).flatMap(([serviceName, service]) => {
       const found = replicas.filter((replica) => replica.serviceName === serviceName);
       if (found.length !== service.replicas)
@@ -314,7 +314,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     for (const node of victims) {
       this.#clocks.set(node.name, await lacksInContainer(this.engine.container.getById(node.id)));
       if (this.lacks('clock', [node.name]) === null)
-        await node.recreate({ env: clockEnvironment(node.name), volumes: { [CLOCKS_DIRECTORY]: volume } });
+        await node.recreate({ env: getClockEnvironment(node.name), volumes: { [CLOCKS_DIRECTORY]: volume } });
     }
   }
 

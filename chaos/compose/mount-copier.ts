@@ -13,7 +13,7 @@ import { create as createTarball } from 'tar';
 import type { ReadEntry } from 'tar';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BadFileError } from '../core/util/files.ts';
-import { isPodman, labelsOf, removeContainer } from '../backends/docker/engine.ts';
+import { isPodman, getRunLabels, removeContainer } from '../backends/docker/engine.ts';
 import type { Container } from '../backends/docker/engine.ts';
 import { FAULTS_IMAGE } from '../backends/docker/image.ts';
 import type { Copier } from './mounts.ts';
@@ -78,7 +78,7 @@ export class MountCopier implements Copier {
     const { runId, signal } = this.#options;
     const { dockerode } = this.#engine.container;
     try {
-      await dockerode.createVolume({ Name: volume, Labels: labelsOf(runId) });
+      await dockerode.createVolume({ Name: volume, Labels: getRunLabels(runId) });
       const isHidden = await this.isHiddenFromEngine(source);
       // Podman would create a missing source in the user's project.
       const isMissing = (await isPodman(this.#engine)) && !existsSync(source);
@@ -109,7 +109,7 @@ export class MountCopier implements Copier {
     try {
       return await this.#engine.container.dockerode.createContainer({
         Image: FAULTS_IMAGE,
-        Labels: labelsOf(this.#options.runId),
+        Labels: getRunLabels(this.#options.runId),
         HostConfig: {
           NetworkMode: 'none',
           CapDrop: ['ALL'],

@@ -3,9 +3,9 @@
  * is needed if clients use it, or if a call failed during its fault. A sound project may hide the fault, so otherwise
  * the lab compares the service's traffic with and without the clients.
  */
-import { Calls } from '../core/history/call.ts';
-import type { Lab } from '../core/lab.ts';
-import type { Clients, Workload } from '../core/workload.ts';
+import { CallTracker } from '../core/history/call.ts';
+import type { RunContext } from '../core/lab.ts';
+import type { WorkloadClients, TargetWorkload } from '../core/workload.ts';
 import { isCustom } from '../workloads/custom/history.ts';
 import { NEEDED_CHECKS, UNNEEDED } from './claims.ts';
 import type { TargetCluster } from './cluster.ts';
@@ -17,7 +17,7 @@ const METER_MS = 1_200;
 /** A request and its answer are at least two packets, and clients make at least ten calls a second by default. */
 const PACKETS_MIN = 10;
 
-export function neededWorkload(target: Description): Workload {
+export function neededWorkload(target: Description): TargetWorkload {
   const hasOthers = Object.values(target.services).some((service) => !servesClients(service, target));
   return {
     ...NEEDED_CHECKS,
@@ -26,13 +26,13 @@ export function neededWorkload(target: Description): Workload {
   };
 }
 
-function meterOf({ history, time, signal, ...lab }: Lab): Clients {
+function meterOf({ history, time, signal, ...lab }: RunContext): WorkloadClients {
   const cluster = lab.cluster as TargetCluster;
   const known = new Set(cluster.servers.map(({ name }) => name));
   /** the victims of each fault */
   const faults: (readonly string[])[] = [];
   const inForce = new Set<readonly string[]>();
-  const [calls, seen] = [new Calls(), { ended: 0, hasCustom: false }];
+  const [calls, seen] = [new CallTracker(), { ended: 0, hasCustom: false }];
   history.listen((op) => {
     const call = calls.add(op);
     if (call === null) return;

@@ -4,7 +4,7 @@
  */
 import { NETWORK_CAPABILITIES } from '../core/cluster.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
-import { coversPort, namedBy } from '../core/fault-spec.ts';
+import { coversPort, getNamedNodes } from '../core/fault-spec.ts';
 import { holdsGrudge } from '../core/grudges.ts';
 import { isTcp } from '../core/util/port.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
@@ -46,7 +46,7 @@ export function networksOf({ services, project }: Pick<Description, 'services' |
 export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, tcpRoles, owners }: Networks): string | null {
   const needs = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
   if (!NETWORK_CAPABILITIES.some((one) => one === needs)) return null;
-  const node = namedBy(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
+  const node = getNamedNodes(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
   if (node !== undefined) {
     const owner = owners.get(node) ?? null;
     return owner === null

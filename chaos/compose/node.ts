@@ -1,21 +1,21 @@
 /** A container of a target, with what the target's file says about its service. */
 import { isDeepStrictEqual } from 'node:util';
 import { ContainerNode } from '../backends/docker/node.ts';
-import type { NodeModules, NodeOptions } from '../backends/docker/node.ts';
-import { fakedClock } from '../backends/docker/clock.ts';
+import type { ContainerNodeContext, ContainerNodeOptions } from '../backends/docker/node.ts';
+import { createFakedClock } from '../backends/docker/clock.ts';
 import type { StableEndpoint } from '../backends/docker/network/proxied.ts';
-import type { Answer, Endpoint, NodeClock } from '../core/cluster.ts';
+import type { PortReaction, Endpoint, NodeClock } from '../core/cluster.ts';
 import { lastWordsIn } from '../core/run/diagnosis.ts';
 import { isTcp, numberOf } from '../core/util/port.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { FaultError } from '../core/fault.ts';
-import type { Asked } from '../workloads/adapter/adapter-types.ts';
+import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
 import { untilAborted } from '../core/util/poll.ts';
 import type { Probe } from './probe.ts';
 import { commandOf } from './project.ts';
 import type { Service, Description } from './target.ts';
 
-type TargetModules = NodeModules & {
+type TargetModules = ContainerNodeContext & {
   readonly target: Description;
   readonly nodes: readonly TargetNode[];
   readonly stableEndpoints: readonly StableEndpoint[];
@@ -30,17 +30,17 @@ const TIME = `for p in /proc/[0-9]*; do grep -qs 'docker-init\\|podman-init\\|ti
 /** A command takes this long on a busy machine. */
 const TIME_ERROR_MS = 1_000;
 
-export class TargetNode extends ContainerNode implements Asked {
+export class TargetNode extends ContainerNode implements AdapterNode {
   readonly service: Service;
   /** A process that starts later has another drift, so no command could prove one. */
   readonly clock: NodeClock = {
-    ...fakedClock(this, async () => Number(await this.inside(TIME)) || null),
+    ...createFakedClock(this, async () => Number(await this.inside(TIME)) || null),
     errorMs: TIME_ERROR_MS,
     canDrift: false,
   };
   readonly #cluster: TargetModules;
 
-  constructor(cluster: TargetModules, service: Service, options: Omit<NodeOptions, 'ports'>) {
+  constructor(cluster: TargetModules, service: Service, options: Omit<ContainerNodeOptions, 'ports'>) {
     super(cluster, { ...options, ports: service.ports });
     this.service = service;
     this.#cluster = cluster;
@@ -69,7 +69,7 @@ export class TargetNode extends ContainerNode implements Asked {
   }
 
   /** Only while it is frozen. Whether it gets ready after a fault is a finding about the target, not evidence. */
-  override async ask(limitMs: number): Promise<Answer | null> {
+  override async ask(limitMs: number): Promise<PortReaction | null> {
     const { ready } = this.service;
     if (ready === undefined || this.state !== 'frozen') return null;
     return (await this.#cluster.trouble(this, ready, limitMs)) === null ? 'answered' : 'silent';

@@ -37,7 +37,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
     scenarios: new Map(scenarios.map((scenario) => [scenario.name, scenario])),
     stated: Object.keys(description.claims),
     hasCommand: description.command !== undefined,
-    builderOf: (nodes) => {
+    formatBuilder: (nodes) => {
       const { services, servers } = schema.layout(nodes);
       const serving = [...services].flatMap(([name, [one = '']]) => (servers.includes(one) ? name : []));
       const scales = nodes === null ? [] : serving.map((name) => `.scale('${name}', ${nodes})`);

@@ -4,7 +4,7 @@ import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import tls from 'node:tls';
 import { throwAwayCa } from '../../test/support/throw-away-ca.ts';
-import type { Asked } from '../workloads/adapter/adapter-types.ts';
+import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
 import { ask, Probe } from './probe.ts';
 
 const ca = throwAwayCa(['DNS:shop.example']);
@@ -36,5 +36,5 @@ it('checks the certificate against the header Host', async () => {
 
 function asked(probe: object): Promise<string> {
   const endpoint = () => ({ host: '127.0.0.1', port: (server.address() as AddressInfo).port });
-  return ask({ name: 'web', endpoint } as Asked, Probe.parse(probe), {}, new AbortController().signal);
+  return ask({ name: 'web', endpoint } as AdapterNode, Probe.parse(probe), {}, new AbortController().signal);
 }

@@ -14,7 +14,7 @@ import type { Socket } from 'node:net';
 import tls from 'node:tls';
 import { z } from 'zod';
 import { untilAborted } from '../core/util/poll.ts';
-import type { Asked } from '../workloads/adapter/adapter-types.ts';
+import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
 import { Name } from '../core/util/files.ts';
 import { fill } from './template.ts';
 import type { Variables } from './template.ts';
@@ -64,7 +64,12 @@ export const Probe = Fields.refine(isOneKind, ONE_KIND);
 const ANSWER_BYTES_MAX = 8_388_608;
 
 /** @returns the answer. Rejects when none comes before the signal; `code` is ECONNREFUSED if nothing was sent */
-export async function ask(node: Asked, probe: Probe, given: Variables, signal: AbortSignal): Promise<string> {
+export async function ask(
+  node: AdapterNode,
+  probe: Probe,
+  given: Variables,
+  signal: AbortSignal,
+): Promise<string> {
   const body = fill(probe.body ?? '', { ...given, node: node.name });
   const filled = (text: string): string => fill(text, { ...given, node: node.name, body });
   if (probe.command !== undefined) {

@@ -3,17 +3,17 @@
  * follows the calls of all other workloads. The project has recovered when all nodes are ready, and have served as
  * before the first fault for a while.
  */
-import { Calls } from '../core/history/call.ts';
+import { CallTracker } from '../core/history/call.ts';
 import type { Call } from '../core/history/call.ts';
-import { LAB } from '../core/history/events.ts';
+import { LAB_EVENTS } from '../core/history/events.ts';
 import { LONGEST_GAP, recoveryFrom } from '../core/history/measures.ts';
-import { budgetOf } from '../core/history/properties.ts';
-import type { Claims } from '../core/history/properties.ts';
+import { findBudgetMs } from '../core/history/properties.ts';
+import type { RunClaims } from '../core/history/properties.ts';
 import { LimitExceededError } from '../core/lab.ts';
-import type { Lab } from '../core/lab.ts';
+import type { RunContext } from '../core/lab.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { poll } from '../core/util/poll.ts';
-import type { Clients, FaultWatch, Injection, Workload } from '../core/workload.ts';
+import type { WorkloadClients, FaultWatch, Injection, TargetWorkload } from '../core/workload.ts';
 import { isService, operationOf } from '../workloads/adapter/adapter-lines.ts';
 import { isCustom } from '../workloads/custom/history.ts';
 import { RECOVERY_CHECKS } from './claims.ts';
@@ -30,19 +30,19 @@ const HASTY_MS = 1_000;
 const LOOK_EVERY_MS = 200;
 
 /** @param stableMs how long the nodes must keep serving after a fault to count as recovered */
-export function recoveryWorkload(stableMs = STABLE_MS): Workload {
+export function recoveryWorkload(stableMs = STABLE_MS): TargetWorkload {
   return {
     ...RECOVERY_CHECKS,
     open: (lab, { claims }) => new Recovery(lab, claims, stableMs),
   };
 }
 
-class Recovery implements Clients {
+class Recovery implements WorkloadClients {
   /** Only the restart policy starts a node that has crashed, and probes need its ports open. */
   readonly checksHealLate = true;
-  readonly #lab: Lab;
+  readonly #lab: RunContext;
   readonly #cluster: TargetCluster;
-  readonly #claims: Claims;
+  readonly #claims: RunClaims;
   readonly #stableMs: number;
   readonly #serving = new Serving();
   /** the end of the last call that shows service, and the longest time without one */
@@ -54,15 +54,16 @@ class Recovery implements Clients {
   /** whether a node may have become unready since all were last seen ready */
   #mayBeUnready = true;
 
-  constructor(lab: Lab, claims: Claims, stableMs: number) {
+  constructor(lab: RunContext, claims: RunClaims, stableMs: number) {
     this.#lab = lab;
     this.#cluster = lab.cluster as TargetCluster;
     this.#claims = claims;
     this.#stableMs = stableMs;
-    const calls = new Calls();
+    const calls = new CallTracker();
     lab.history.listen((op) => {
       this.#add(calls.add(op));
-      if (LAB.mark.is(op) && op.value === 'steady') this.#outage = { lastAt: op.time, from: op.time, ms: 0 };
+      if (LAB_EVENTS.mark.is(op) && op.value === 'steady')
+        this.#outage = { lastAt: op.time, from: op.time, ms: 0 };
     });
   }
 
@@ -96,7 +97,7 @@ class Recovery implements Clients {
   async recover(healedAt: number): Promise<void> {
     this.#lastFault = { ...this.#lastFault, healedAt };
     const recoveredAt = await this.#awaitRecovery(null);
-    this.#lab.history.add(LAB.mark.op('recovered'), recoveredAt);
+    this.#lab.history.add(LAB_EVENTS.mark.op('recovered'), recoveredAt);
     this.#measureRecovery(recoveredAt);
   }
 
@@ -113,7 +114,7 @@ class Recovery implements Clients {
 
   async readFinal(): Promise<void> {
     const { from = 0, ms = Infinity } = this.#outage ?? {};
-    const budgetMs = budgetOf(this.#claims, 'availability');
+    const budgetMs = findBudgetMs(this.#claims, 'availability');
     this.#lab.measured({ what: LONGEST_GAP, from, ms, budgetMs, round: 0 });
   }
 
@@ -122,7 +123,7 @@ class Recovery implements Clients {
     const usualMs = RECOVERY_LIMIT_MS + (await this.#cluster.startPeriodMs());
     // Beyond its budget, the claim is broken whatever follows.
     const limitMs =
-      budgetOf(this.#claims, 'recovery') ?? Math.max(usualMs, this.#cluster.target['start-limit'] ?? 0);
+      findBudgetMs(this.#claims, 'recovery') ?? Math.max(usualMs, this.#cluster.target['start-limit'] ?? 0);
     let backAt = 0;
     const whyNotBack = async (): Promise<string | null> => {
       const isKnown =
@@ -160,7 +161,7 @@ class Recovery implements Clients {
 
   #measureRecovery(recoveredAt: number): void {
     const { id, healedAt: from } = this.#lastFault;
-    const [ms, budgetMs] = [Math.max(0, recoveredAt - from), budgetOf(this.#claims, 'recovery')];
+    const [ms, budgetMs] = [Math.max(0, recoveredAt - from), findBudgetMs(this.#claims, 'recovery')];
     this.#lab.measured({ what: recoveryFrom(id), from, ms, budgetMs, round: id });
   }
 

@@ -2,10 +2,10 @@
 import { BadFileError } from '../core/util/files.ts';
 import type { GateEntry } from '../core/target.ts';
 import { drawRandomSteps } from '../core/search/random-steps.ts';
-import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../core/scenario/file.ts';
 import type { ScenarioSource } from '../core/scenario/file.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
-import { scheduled } from '../core/scenario/scheduled.ts';
+import { defineScenario } from '../core/scenario/scheduled.ts';
 import { schemaOf, whyNotClaimable } from './schema.ts';
 import type { Description, Entry } from './target.ts';
 
@@ -24,7 +24,7 @@ export function readScenario(
     if (problem !== null) throw new BadFileError(`${file}: ${claim} ${problem}`);
   }
   const settings = { variables: { ...(read.settings['variables'] as object), ...entry.variables } };
-  return scenarioOf({ ...read, name: entry.name ?? read.name, settings }, properties);
+  return toScenario({ ...read, name: entry.name ?? read.name, settings }, properties);
 }
 
 /** @throws BadFileError */
@@ -48,7 +48,7 @@ export function randomScenario(description: Description): Scenario {
     description,
     description.claims['availability'] ? { except } : {},
   ]);
-  return scheduled({
+  return defineScenario({
     name: 'random',
     isRandom: true,
     says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',

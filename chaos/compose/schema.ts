@@ -1,7 +1,7 @@
 /** What a target file adds to the scenario format: its services, its claims and its variables. */
 import { findFaultsNeeding } from '../core/fault-kind.ts';
 import { OF_BANK, OF_DATA } from '../workloads/adapter/index.ts';
-import { namedBy } from '../core/fault-spec.ts';
+import { getNamedNodes } from '../core/fault-spec.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
@@ -45,7 +45,7 @@ export function schemaOf(description: Description, stableMs?: number): TargetSch
           context.addIssue({ code: 'custom', path: [key], message: `${name} has no such variable` });
       }),
     },
-    problemOf: (steps) => {
+    findProblem: (steps) => {
       const [specs, networks] = [specsOf({ steps }), networksOf(description)];
       if (!hasDisk && findFaultsNeeding('disk', BUILT_IN_FAULTS, specs).length > 0)
         return `no service of ${name} names its disk`;
@@ -80,7 +80,7 @@ function whyLacking(spec: FaultSpec, description: Description): string | null {
     if (
       needs &&
       lacks[needs] &&
-      nodeNamesOf(service, description).some((node) => namedBy(spec).includes(node))
+      nodeNamesOf(service, description).some((node) => getNamedNodes(spec).includes(node))
     )
       return `${service} takes no ${spec.kind}: ${lacks[needs]}`;
   return null;

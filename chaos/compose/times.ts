@@ -1,6 +1,6 @@
 /** Judges how long a target did not serve, and how long it took to recover. Its own budgets apply exactly. */
-import { LONGEST_GAP, recoveryFrom, seriesOf } from '../core/history/measures.ts';
-import { judged, sometimes } from '../core/checker.ts';
+import { LONGEST_GAP, recoveryFrom, getSeriesName } from '../core/history/measures.ts';
+import { createFinding, requireCoverage } from '../core/checker.ts';
 import type { Checker, Finding } from '../core/checker.ts';
 import { succeededLate } from '../workloads/adapter/conditions.ts';
 import { observing } from '../workloads/adapter/observed.ts';
@@ -19,7 +19,7 @@ export function recovery(budgetMs: number | null): Checker {
     const detail = has4xx
       ? `${finding.detail}; warning: the steady probe got 4xx even before the faults; ask for a page that works`
       : finding.detail;
-    return sometimes({ ...finding, detail }, ...succeededLate(observed));
+    return requireCoverage({ ...finding, detail }, ...succeededLate(observed));
   });
   return {
     name: 'recovery',
@@ -30,7 +30,7 @@ export function recovery(budgetMs: number | null): Checker {
 }
 
 function withinBudget({ measured }: Observed, name: string, budgetMs: number): Finding {
-  const times = measured.filter(({ what }) => seriesOf(what) === seriesOf(name));
+  const times = measured.filter(({ what }) => getSeriesName(what) === getSeriesName(name));
   const violations = times.flatMap(({ what, from: at, ms }) => {
     if (ms === null) return { what: `${what}: never`, at, node: null };
     return ms > budgetMs
@@ -38,5 +38,5 @@ function withinBudget({ measured }: Observed, name: string, budgetMs: number): F
       : [];
   });
   const detail = `${times.length - violations.length} of ${times.length} in time`;
-  return sometimes(judged(violations, detail), [times.length > 0, 'nothing was measured']);
+  return requireCoverage(createFinding(violations, detail), [times.length > 0, 'nothing was measured']);
 }

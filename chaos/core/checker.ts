@@ -1,11 +1,11 @@
 /**
  * A checker judges one claim from a history alone. It reads one operation at a time, so it can follow a running lab or
- * read a file of any size. Its verdict is `unknown` when it has seen too little: a run without writes has lost nothing
+ * read a file of any size. Its verdict is `createUnknownFinding` when it has seen too little: a run without writes has lost nothing
  * and proves nothing.
  */
 
-import type { Op, OpOf } from './history/op.ts';
-import { LAB } from './history/events.ts';
+import type { Op, InferOp } from './history/op.ts';
+import { LAB_EVENTS } from './history/events.ts';
 
 export interface Checker {
   /** kebab-case, for files and tables */
@@ -17,7 +17,7 @@ export interface Checker {
   readonly promises?: readonly string[];
   /** it judges what simulated nodes do not have, and gives no result there */
   readonly needsRealNodes?: boolean;
-  begin(nodes: readonly string[], share: Share): Checking;
+  begin(nodes: readonly string[], share: Share): CheckerState;
 }
 
 /**
@@ -31,9 +31,9 @@ export interface Checker {
 export type CheckerCategory = 'safety' | 'calls' | 'crash' | 'timing';
 
 /** Returns the one object of this class that all checkers of a run use. It gets every operation before they do. */
-type Share = <T extends Pick<Checking, 'add'>>(kind: new (nodes: readonly string[]) => T) => T;
+type Share = <T extends Pick<CheckerState, 'add'>>(kind: new (nodes: readonly string[]) => T) => T;
 
-export interface Checking {
+export interface CheckerState {
   add(op: Op): void;
   /** Called once, after the last operation, unless the checker says that it may be asked earlier. */
   verdict(): Finding;
@@ -68,7 +68,7 @@ export interface CheckResult extends Finding {
 
 const VIOLATIONS_SHOWN = 10;
 
-export function judged(
+export function createFinding(
   violations: readonly Violation[],
   detail: string,
   numbers: Readonly<Record<string, number>> = {},
@@ -81,19 +81,19 @@ export function judged(
   };
 }
 
-export function unknown(reason: string): Finding {
+export function createUnknownFinding(reason: string): Finding {
   return { verdict: 'unknown', detail: reason, violations: [] };
 }
 
 /** Whether something has happened, and what to say if it has not. */
-export type Condition = readonly [hasHappened: boolean, missing: string];
+export type CoverageCondition = readonly [hasHappened: boolean, missing: string];
 
 /**
  * States what must have happened at least once for a pass to mean anything. A failure stands in any case.
  *
  * @see https://antithesis.com/docs/best_practices/sometimes_assertions/
  */
-export function sometimes(finding: Finding, ...conditions: readonly Condition[]): Finding {
+export function requireCoverage(finding: Finding, ...conditions: readonly CoverageCondition[]): Finding {
   const missing = conditions.flatMap(([hasHappened, what]) => (hasHappened ? [] : [what]));
   if (finding.verdict !== 'pass' || missing.length === 0) return finding;
   return { ...finding, verdict: 'unknown', detail: `too little was tested: ${missing.join('; ')}` };
@@ -101,7 +101,7 @@ export function sometimes(finding: Finding, ...conditions: readonly Condition[])
 
 interface Running {
   readonly checker: Checker;
-  readonly checking: Checking;
+  readonly checking: CheckerState;
   /** the only one that it judges; absent: the whole history */
   readonly chapter?: string;
 }
@@ -110,8 +110,8 @@ interface Running {
 export class CheckerSet {
   readonly #nodes: readonly string[];
   readonly #running: Running[];
-  readonly #shared = new Map<unknown, Pick<Checking, 'add'>>();
-  #run: OpOf<typeof LAB.run> | null = null;
+  readonly #shared = new Map<unknown, Pick<CheckerState, 'add'>>();
+  #run: InferOp<typeof LAB_EVENTS.run> | null = null;
   #chapter = '';
 
   constructor(checkers: readonly Checker[], nodes: readonly string[]) {
@@ -128,8 +128,8 @@ export class CheckerSet {
   }
 
   add(op: Op): void {
-    if (LAB.run.is(op)) this.#run = op;
-    if (LAB.chapterEnd.is(op)) this.#chapter = '';
+    if (LAB_EVENTS.run.is(op)) this.#run = op;
+    if (LAB_EVENTS.chapterEnd.is(op)) this.#chapter = '';
     for (const shared of this.#shared.values()) shared.add(op);
     for (const { checking, chapter = this.#chapter } of this.#running)
       if (chapter === this.#chapter) checking.add(op);
@@ -147,7 +147,7 @@ export class CheckerSet {
   }
 
   #begin(checker: Checker): Running {
-    const told = <T extends Pick<Checking, 'add'>>(reader: T): T => {
+    const told = <T extends Pick<CheckerState, 'add'>>(reader: T): T => {
       if (this.#run !== null) reader.add(this.#run);
       return reader;
     };

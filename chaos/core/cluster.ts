@@ -15,7 +15,7 @@ export type LabBackend = Backend | 'simulated';
 export type NodeState = 'running' | 'frozen' | 'stopped';
 
 /** By a signal, or by the freezer of its control group. */
-export type FreezeHow = 'sigstop' | 'cgroup';
+export type FreezeMethod = 'sigstop' | 'cgroup';
 
 export interface Cluster {
   readonly backend: LabBackend;
@@ -76,15 +76,15 @@ export interface ClusterNode {
   /** SIGTERM, and SIGKILL if that does not end it in time. Idempotent. */
   stop(): Promise<StopReport>;
   /** Stops its processes without ending them: sockets stay open and nothing answers. @returns when */
-  freeze(how?: FreezeHow): Promise<number>;
+  freeze(how?: FreezeMethod): Promise<number>;
   /** the default first; none if it cannot be frozen */
-  readonly freezeMethods: readonly FreezeHow[];
+  readonly freezeMethods: readonly FreezeMethod[];
   /** @returns since when it runs again */
   thaw(): Promise<number>;
   /** As the engine or the operating system reports it. */
   status(): Promise<ProcessStatus>;
   /** How its port reacts to a request; null: the lab has no request for it now. */
-  ask?(limitMs: number): Promise<Answer | null>;
+  ask?(limitMs: number): Promise<PortReaction | null>;
   /** Waits while a restart policy is bringing it back. */
   awaitRestart?(): Promise<void>;
 
@@ -95,7 +95,7 @@ export interface ClusterNode {
   /** Kills it and starts it again at another address. @returns both addresses */
   startElsewhere?(): Promise<{ readonly from: string; readonly to: string }>;
   /** Starts this many busy processes where the node runs. */
-  hog?(count: number): Promise<Hogs>;
+  hog?(count: number): Promise<CpuHogs>;
   readonly syscalls?: Syscalls;
   readonly clock?: NodeClock;
   /** the disk that holds its state; replicas may share one. null: this node has none */
@@ -142,7 +142,7 @@ export interface ProcessStatus {
 }
 
 /** `silent`: the connection was accepted and nothing came. `refused`: there was no connection. */
-export type Answer = 'answered' | 'silent' | 'refused';
+export type PortReaction = 'answered' | 'silent' | 'refused';
 
 /** A healthy node may take this long to answer if the machine is busy. */
 export const ANSWER_LIMIT_MS = 5_000;
@@ -177,7 +177,7 @@ export interface Syscalls {
   hit(call: FileCall, how: 'kill' | 'EIO' | 'ENOSPC'): Promise<boolean>;
 }
 
-export interface Hogs {
+export interface CpuHogs {
   /** how many are still running */
   alive(): Promise<number>;
   /** processor time in ms that they have used */

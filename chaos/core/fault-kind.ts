@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { Capability, Cluster } from './cluster.ts';
 import { NETWORK_CAPABILITIES } from './cluster.ts';
-import { Effect, FaultSpec, namedBy, nodes } from './fault-spec.ts';
+import { FaultEffect, FaultSpec, getNamedNodes, nodes } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
 import { FaultUnsupportedError } from './fault.ts';
 import type { Layout } from './scenario/scenario.ts';
@@ -25,7 +25,7 @@ export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster
   /** @returns any other reason why the cluster does not support this spec; null: it does */
   whyNot?(spec: Spec, cluster: C): string | null;
   /** default: `blurred` */
-  readonly effect?: Effect;
+  readonly effect?: FaultEffect;
   /** the nodes that it affects may lose data that they had flushed */
   readonly destroysState?: boolean;
   /** The nodes whose own process, disk or clock it affects. Default: `nodes` of the spec. */
@@ -59,18 +59,18 @@ export interface Injector {
 export interface FaultFacts {
   readonly spec: FaultSpec;
   readonly label: string;
-  readonly effect: Effect;
+  readonly effect: FaultEffect;
   readonly destroysState: boolean;
   /** the nodes whose process, disk or clock it affects; empty for a partition, which affects only links */
   readonly nodes: readonly string[];
 }
 
-export function injectorOf(kinds: readonly FaultKind[], cluster: Cluster): Injector {
+export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): Injector {
   const names = (): readonly string[] => cluster.nodes.map(({ name }) => name);
   const supports = (given: FaultSpec): string | null => {
     const spec = validate(kinds, given);
     if (typeof spec === 'string') return spec;
-    const missing = namedBy(spec).filter((name) => !names().includes(name));
+    const missing = getNamedNodes(spec).filter((name) => !names().includes(name));
     if (missing.length > 0) return `there is no ${missing.join(', ')}; the nodes are ${names().join(', ')}`;
     const role = spec.ports?.find((one) => !cluster.portRoles.includes(one));
     if (role !== undefined) return `there is no port ${role}; the ports are ${cluster.portRoles.join(', ')}`;
@@ -153,7 +153,7 @@ function validate(kinds: readonly FaultKind[], given: unknown): FaultSpec | stri
 }
 
 function whyMissing(capability: Capability, spec: FaultSpec, cluster: Cluster): string | null {
-  const lack = cluster.lacks?.(capability, namedBy(spec)) ?? null;
+  const lack = cluster.lacks?.(capability, getNamedNodes(spec)) ?? null;
   if (lack !== null) return lack;
   const isOfNetwork = NETWORK_CAPABILITIES.some((one) => one === capability);
   const offering = isOfNetwork ? [cluster.network ?? {}] : cluster.nodes;

@@ -42,7 +42,7 @@ export const FaultSpec = z
 export type FaultSpec = z.infer<typeof FaultSpec>;
 
 /** The spec of a kind with these fields. */
-export type SpecOf<Fields extends z.ZodRawShape> = FaultSpec & Readonly<z.output<z.ZodObject<Fields>>>;
+export type InferSpec<Fields extends z.ZodRawShape> = FaultSpec & Readonly<z.output<z.ZodObject<Fields>>>;
 export type NodesSpec = FaultSpec & { readonly nodes: readonly string[] };
 
 /**
@@ -55,11 +55,19 @@ export type NodesSpec = FaultSpec & { readonly nodes: readonly string[] };
  * `frozen`: they are down until it is lifted, and then resume.
  * `restarted`: they are down for a while, and start by themselves.
  */
-export const Effect = z.enum(['none', 'links', 'blurred', 'no-writes', 'stopped', 'frozen', 'restarted']);
-export type Effect = z.infer<typeof Effect>;
+export const FaultEffect = z.enum([
+  'none',
+  'links',
+  'blurred',
+  'no-writes',
+  'stopped',
+  'frozen',
+  'restarted',
+]);
+export type FaultEffect = z.infer<typeof FaultEffect>;
 
 /** All nodes that the fault names, in its order. */
-export function namedBy(spec: FaultSpec): readonly string[] {
+export function getNamedNodes(spec: FaultSpec): readonly string[] {
   const cut = [...Object.entries(spec.grudges ?? {}).flat(2), ...(spec.isolated ?? [])];
   return [...new Set([...(spec.nodes ?? []), ...cut])];
 }

@@ -14,7 +14,7 @@ export interface Fault {
   /** how this backend does it, for the report: the mechanism, the node, the port */
   readonly means: string;
   /** Resolves when the fault is in force everywhere. Throws FaultError. */
-  inject(options?: EvidenceOptions): Promise<Injected>;
+  inject(options?: EvidenceOptions): Promise<InjectionTimes>;
   /** What shows that it is in effect now. May be called several times. */
   evidence(options?: EvidenceOptions): Promise<Evidence>;
   /**
@@ -27,7 +27,7 @@ export interface Fault {
 }
 
 /** Milliseconds since the epoch. A fault that concerns several nodes takes effect on one after the other. */
-export interface Injected {
+export interface InjectionTimes {
   /** in effect on the first node: detection times count from here */
   readonly beganAt: number;
   /** in effect everywhere: anything that arrives after this took another path */
@@ -37,19 +37,19 @@ export interface Injected {
 export interface Evidence {
   /** true: every check below holds */
   readonly ok: boolean;
-  readonly checks: readonly Check[];
+  readonly checks: readonly EvidenceCheck[];
   /** packets dropped since the fault was injected; stream chunks in backends that cannot see packets */
   readonly dropped: number;
   readonly droppedBytes: number;
 }
 
-export interface Check {
+export interface EvidenceCheck {
   readonly claim: string;
   readonly holds: boolean;
 }
 
-export function evidenceOf(
-  checks: readonly Check[],
+export function createEvidence(
+  checks: readonly EvidenceCheck[],
   dropped: { readonly count: number; readonly bytes: number },
 ): Evidence {
   return {

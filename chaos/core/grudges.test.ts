@@ -10,7 +10,7 @@ import {
   isolate,
   majoritiesRing,
   minorityThird,
-  split,
+  splitNodes,
 } from './grudges.ts';
 
 const clusterOf = (minLength: number) =>
@@ -104,7 +104,7 @@ describe('split', () => {
         const groupOf = (node: string): number => numbers[nodes.indexOf(node)] ?? 0;
         // Those with number 0 are in no group.
         const groups = [1, 2, 3].map((group) => nodes.filter((node) => groupOf(node) === group));
-        const grudges = split(nodes, groups);
+        const grudges = splitNodes(nodes, groups);
         for (const [a, b] of pairsOf(nodes))
           expect(isCut(grudges, a, b)).toBe(groupOf(a) === 0 || groupOf(a) !== groupOf(b));
         expectSymmetric(nodes, grudges);

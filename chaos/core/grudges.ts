@@ -17,7 +17,7 @@ export function oneWay(nodes: readonly string[], ...victims: readonly string[]):
 }
 
 /** Cuts the cluster into groups. A node in no group is isolated. */
-export function split(nodes: readonly string[], groups: readonly (readonly string[])[]): Grudges {
+export function splitNodes(nodes: readonly string[], groups: readonly (readonly string[])[]): Grudges {
   const groupOf = new Map(groups.flatMap((group, i) => group.map((node) => [node, i] as const)));
   for (const node of groupOf.keys()) known(nodes, node);
   return grudgesOf(nodes, (node, other) => {
@@ -29,13 +29,13 @@ export function split(nodes: readonly string[], groups: readonly (readonly strin
 /** Two halves in the given order; with an odd number of nodes, the second half is larger. */
 export function halves(nodes: readonly string[]): Grudges {
   const middle = Math.floor(nodes.length / 2);
-  return split(nodes, [nodes.slice(0, middle), nodes.slice(middle)]);
+  return splitNodes(nodes, [nodes.slice(0, middle), nodes.slice(middle)]);
 }
 
 /** The first third (rounded down, at least one node) against all others. */
 export function minorityThird(nodes: readonly string[]): Grudges {
   const third = Math.max(1, Math.floor(nodes.length / 3));
-  return split(nodes, [nodes.slice(0, third), nodes.slice(third)]);
+  return splitNodes(nodes, [nodes.slice(0, third), nodes.slice(third)]);
 }
 
 /**

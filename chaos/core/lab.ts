@@ -6,7 +6,7 @@ import type { Time } from './util/time.ts';
 import type { Evidence } from './fault.ts';
 import type { History } from './history/history.ts';
 
-export interface Lab {
+export interface RunContext {
   readonly cluster: Cluster;
   readonly faults: Injector;
   readonly history: History;

@@ -13,7 +13,7 @@ export interface Lane {
    * @param call the one that this operation completes
    * @returns the state of the operation's node from now on; '': it has none; null: no change
    */
-  stateOf(op: Op, call: Call | null): string | null;
+  findState(op: Op, call: Call | null): string | null;
 }
 
 type Colour = 'green' | 'amber' | 'red' | 'grey';
@@ -29,7 +29,7 @@ export interface Visibility {
 }
 
 /** The outcome of each node's last call of this `f`. */
-export function outcomeLane(f: string): Lane {
+export function createOutcomeLane(f: string): Lane {
   return {
     name: f.slice(f.indexOf('.') + 1),
     legend: {
@@ -37,6 +37,6 @@ export function outcomeLane(f: string): Lane {
       info: { colour: 'red', means: 'outcome unknown' },
       fail: { colour: 'grey', means: 'refused or unanswered' },
     },
-    stateOf: (_op, call) => (call?.f === f ? call.outcome : null),
+    findState: (_op, call) => (call?.f === f ? call.outcome : null),
   };
 }

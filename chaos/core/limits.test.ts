@@ -1,11 +1,11 @@
 import { limits } from './limits.ts';
 import { judge } from '../../test/support/lab/judge.ts';
 import type { Op } from './history/op.ts';
-import { LAB } from './history/events.ts';
+import { LAB_EVENTS } from './history/events.ts';
 
-const STEADY: Op = { ...LAB.mark.op('steady'), time: 1_000 };
+const STEADY: Op = { ...LAB_EVENTS.mark.op('steady'), time: 1_000 };
 const LIMIT: Op = {
-  ...LAB.limit.op({ what: 'equal roots', limitMs: 15_000, seen: 'two roots' }),
+  ...LAB_EVENTS.limit.op({ what: 'equal roots', limitMs: 15_000, seen: 'two roots' }),
   time: 16_000,
 };
 

@@ -2,10 +2,10 @@
  * No step of a scenario exceeds its hard time limit. A timeout is recorded and ends the scenario. Limits are generous,
  * so that a timeout means a broken node and not a slow machine.
  */
-import { judged, sometimes } from './checker.ts';
-import type { Checker, Finding, Checking } from './checker.ts';
-import type { Op, OpOf } from './history/op.ts';
-import { LAB } from './history/events.ts';
+import { createFinding, requireCoverage } from './checker.ts';
+import type { Checker, Finding, CheckerState } from './checker.ts';
+import type { Op, InferOp } from './history/op.ts';
+import { LAB_EVENTS } from './history/events.ts';
 import { LimitExceededError } from './lab.ts';
 
 export const limits: Checker = {
@@ -15,13 +15,13 @@ export const limits: Checker = {
   begin: () => new Limits(),
 };
 
-class Limits implements Checking {
-  readonly #exceeded: OpOf<typeof LAB.limit>[] = [];
+class Limits implements CheckerState {
+  readonly #exceeded: InferOp<typeof LAB_EVENTS.limit>[] = [];
   #isSteady = false;
 
   add(op: Op): void {
-    if (LAB.mark.is(op) && op.value === 'steady') this.#isSteady = true;
-    if (LAB.limit.is(op)) this.#exceeded.push(op);
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#isSteady = true;
+    if (LAB_EVENTS.limit.is(op)) this.#exceeded.push(op);
   }
 
   verdict(): Finding {
@@ -31,7 +31,7 @@ class Limits implements Checking {
       node: null,
     }));
     const detail = violations.length === 0 ? 'every step finished in time' : 'the scenario ended there';
-    return sometimes(judged(violations, detail), [
+    return requireCoverage(createFinding(violations, detail), [
       this.#isSteady,
       'the cluster never reached a steady state',
     ]);

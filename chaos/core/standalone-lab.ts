@@ -1,12 +1,15 @@
 /** A lab for a caller of the nemesis outside a run, such as a benchmark. It gives no verdict. */
 import type { Injector } from './fault-kind.ts';
 import { History } from './history/history.ts';
-import type { Lab } from './lab.ts';
+import type { RunContext } from './lab.ts';
 import { Secrets } from './util/secrets.ts';
 import { MACHINE_TIME } from './util/time.ts';
 
 /** @param cluster of real nodes, with its faults. @param history default: one that keeps nothing */
-export function standaloneLab(cluster: Lab['cluster'] & Injector, history = new History(null)): Lab {
+export function standaloneLab(
+  cluster: RunContext['cluster'] & Injector,
+  history = new History(null),
+): RunContext {
   return {
     cluster,
     faults: cluster,

@@ -1,9 +1,9 @@
 import { staysUp } from './stays-up.ts';
 import { judge } from '../../test/support/lab/judge.ts';
 import type { Op } from './history/op.ts';
-import { LAB } from './history/events.ts';
+import { LAB_EVENTS } from './history/events.ts';
 
-const STEADY: Op = { ...LAB.mark.op('steady'), time: 1_000 };
+const STEADY: Op = { ...LAB_EVENTS.mark.op('steady'), time: 1_000 };
 
 describe('a node that ends by itself', () => {
   it('is none where nodes ended only by faults', () => {
@@ -11,7 +11,7 @@ describe('a node that ends by itself', () => {
   });
 
   it('fails the run, with when it was, how it ended and what it said last', () => {
-    const died: Op = { ...LAB.died.op({ exitCode: 134, said: 'malloc()' }, 'node2'), time: 9_000 };
+    const died: Op = { ...LAB_EVENTS.died.op({ exitCode: 134, said: 'malloc()' }, 'node2'), time: 9_000 };
     const { verdict, violations } = judge(staysUp, [STEADY, died]);
     expect(verdict).toBe('fail');
     expect(violations).toEqual([
@@ -20,7 +20,7 @@ describe('a node that ends by itself', () => {
   });
 
   it('fails it before the steady state, too, and says so where it was a signal', () => {
-    const died: Op = { ...LAB.died.op({ exitCode: null, said: '' }, 'node1'), time: 100 };
+    const died: Op = { ...LAB_EVENTS.died.op({ exitCode: null, said: '' }, 'node1'), time: 100 };
     expect(judge(staysUp, [died]).violations[0]?.text).toContain('by a signal');
   });
 });

@@ -1,8 +1,8 @@
 /** No node crashes. A crash is a failure even while the node is being stopped, and however well it restarts. */
-import { judged } from './checker.ts';
-import type { Checker, Finding, Checking, Violation } from './checker.ts';
+import { createFinding } from './checker.ts';
+import type { Checker, Finding, CheckerState, Violation } from './checker.ts';
 import type { Op } from './history/op.ts';
-import { LAB } from './history/events.ts';
+import { LAB_EVENTS } from './history/events.ts';
 
 export const staysUp: Checker = {
   name: 'stays-up',
@@ -11,12 +11,12 @@ export const staysUp: Checker = {
   begin: () => new StaysUp(),
 };
 
-class StaysUp implements Checking {
+class StaysUp implements CheckerState {
   readonly #deaths: Violation[] = [];
   readonly #excused: string[] = [];
 
   add(op: Op): void {
-    if (!LAB.died.is(op)) return;
+    if (!LAB_EVENTS.died.is(op)) return;
     const { node, time: at } = op;
     if (op.value.isExcused) return void this.#excused.push(node);
     const { exitCode, said } = op.value;
@@ -33,8 +33,8 @@ class StaysUp implements Checking {
       ([node, { length }]) => `${node} ${length} ×`,
     );
     const detail = `${this.#deaths.length === 0 ? 'no' : 'a'} node ended by itself`;
-    if (counts.length === 0) return judged(this.#deaths, detail);
-    return judged(this.#deaths, `ended by itself, which may-restart excuses: ${counts.join(', ')}`, {
+    if (counts.length === 0) return createFinding(this.#deaths, detail);
+    return createFinding(this.#deaths, `ended by itself, which may-restart excuses: ${counts.join(', ')}`, {
       excused: this.#excused.length,
     });
   }

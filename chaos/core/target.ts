@@ -37,8 +37,8 @@ export interface Target extends TargetSchema, TargetTexts {
   /** Gives the gate's line for each scenario of one run. Default: the line has only a verdict and a duration. */
   createSummarizer?(nodes: readonly string[]): ScenarioSummarizer;
   /** The code that names it in a test that `explore` writes, such as `Lab.target('t.yml')`. null: no test. */
-  builderOf?(nodes: number | null, backend: LabBackend): string | null;
-  /** The names that the code of `builderOf` needs besides `Lab`, with the package that exports each. */
+  formatBuilder?(nodes: number | null, backend: LabBackend): string | null;
+  /** The names that the code of `formatBuilder` needs besides `Lab`, with the package that exports each. */
   readonly builderImports?: Readonly<Record<string, string>>;
   /** the claims that its file states, without the defaults of its workloads */
   readonly stated?: readonly string[];

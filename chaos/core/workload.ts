@@ -8,35 +8,35 @@
 import type { z } from 'zod';
 import type { Checker } from './checker.ts';
 import type { FaultSpec } from './fault-spec.ts';
-import type { Claims } from './history/properties.ts';
+import type { RunClaims } from './history/properties.ts';
 import { LimitExceededError } from './lab.ts';
 import type { Lane, Visibility } from './lane.ts';
-import type { Lab } from './lab.ts';
-import type { ActionStep, Chapter, Schedule } from './nemesis/schedule.ts';
-import { LAB } from './history/events.ts';
+import type { RunContext } from './lab.ts';
+import type { ScheduledAction, Chapter, Schedule } from './nemesis/schedule.ts';
+import { LAB_EVENTS } from './history/events.ts';
 import type { Op } from './history/op.ts';
 
-export interface Workload {
+export interface TargetWorkload {
   readonly name: string;
   /** what a scenario may state under `claims`: `true` or a budget makes a claim, and `false` withdraws it */
   readonly claims?: Readonly<Record<string, z.ZodType<boolean | number | undefined>>>;
   /** the claims that it makes unless a scenario withdraws them */
-  readonly defaultClaims?: Claims;
+  readonly defaultClaims?: RunClaims;
   /** verbs of a scenario that are no faults, such as a command of an operator; its clients perform them */
   readonly actions?: Readonly<Record<string, { readonly fields: z.ZodRawShape }>>;
   /** strips beside each node in the report's timeline */
   readonly lanes?: readonly Lane[];
   readonly visibility?: Visibility;
   /** @returns a label, if the timeline should mark the moment of this operation */
-  markOf?(op: Op): string | null;
+  findMark?(op: Op): string | null;
   /** The checkers of a run with these claims. It needs no cluster, so that a history can be judged again offline. */
-  checkers(claims: Claims): readonly Checker[];
+  checkers(claims: RunClaims): readonly Checker[];
   /** Sends no request yet. @returns null if it has nothing to do in this run */
-  open(lab: Lab, schedule: Schedule): Clients | null;
+  open(lab: RunContext, schedule: Schedule): WorkloadClients | null;
 }
 
 /** A running workload. Any wait may throw LimitExceededError, which ends the run and counts against the system. */
-export interface Clients {
+export interface WorkloadClients {
   /** Resolves when the system serves them. They work until `stop`. @throws NotSteadyError */
   start?(): Promise<void>;
   /** From now on the chapter's claims and settings apply. */
@@ -62,7 +62,7 @@ export interface Clients {
   /** What the node says about itself now, as JSON; null: it does not answer. */
   status?(node: string): Promise<unknown>;
   /** @returns null if this step is none of its actions */
-  action?(step: ActionStep): Action | null;
+  action?(step: ScheduledAction): Action | null;
 }
 
 export interface Action {
@@ -102,7 +102,11 @@ interface InForce {
 export type Hold = (share?: number) => Promise<void>;
 
 /** Runs the workloads around `act`, which injects the faults. Stops them in any case. */
-export async function runClients(lab: Lab, all: readonly Clients[], act: () => Promise<void>): Promise<void> {
+export async function runClients(
+  lab: RunContext,
+  all: readonly WorkloadClients[],
+  act: () => Promise<void>,
+): Promise<void> {
   const stop = async (): Promise<void> => void (await Promise.all(all.map(async (one) => one.stop?.())));
   const read = async (isWhole: boolean): Promise<void> => {
     await stop();
@@ -110,7 +114,7 @@ export async function runClients(lab: Lab, all: readonly Clients[], act: () => P
   };
   try {
     for (const clients of all) await clients.start?.();
-    lab.history.add(LAB.mark.op('steady'));
+    lab.history.add(LAB_EVENTS.mark.op('steady'));
     await act();
     for (const clients of all) await clients.coolDown?.();
     await read(true);

@@ -2,14 +2,14 @@
 import path from 'node:path';
 import type { Checker } from '../core/checker.ts';
 import { UsageError } from '../core/util/usage-error.ts';
-import { budgetOf } from '../core/history/properties.ts';
+import { findBudgetMs } from '../core/history/properties.ts';
 import { readHistory } from '../core/history/read.ts';
 import { BadFileError } from '../core/util/files.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
 import type { Verdict } from '../core/verdict.ts';
 import { prefixed, table } from '../report/text.ts';
-import { checkersOf } from '../core/run/judgement.ts';
+import { listCheckers } from '../core/run/judgement.ts';
 import { FILES, newRunId } from '../core/run/run-directory.ts';
 import { runAndReport } from '../report/write.ts';
 import type { RunOptions } from '../core/run/run.ts';
@@ -23,7 +23,7 @@ import { Search } from './search.ts';
 import type { Attempt, Failure } from './search.ts';
 import { createEmptyScenario, toScenarioFields, writeFailure } from './written.ts';
 import type { Frame, Script, Subject } from './written.ts';
-import { LAB, FAULT } from '../core/history/events.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
 export interface ExploreOptions extends Pick<RunOptions, 'backend' | 'nodes' | 'seed'> {
   /** the target's file; absent: the command drafts one */
@@ -134,14 +134,14 @@ function frameOf(
   const { claims } = parse({});
   const frame = {
     ...(Object.keys(variables).length > 0 && { variables }),
-    ...((budgetOf(claims, 'recovery') ?? Infinity) < RECOVERY_MS_MIN && {
+    ...((findBudgetMs(claims, 'recovery') ?? Infinity) < RECOVERY_MS_MIN && {
       claims: { recovery: `${RECOVERY_MS_MIN / 1000}s` },
     }),
     ...('availability' in claims && {
       except: { availability: 'the faults may hit more nodes than the system can spare' },
     }),
   };
-  return { frame, checkers: checkersOf(target, parse(frame)) };
+  return { frame, checkers: listCheckers(target, parse(frame)) };
 }
 
 function toScript(faults: readonly DrawnFault[], seed: number, generator: FaultGenerator): Script {
@@ -183,10 +183,10 @@ async function attempt(
   const proven = new Set<number>();
   let rounds = 0;
   for await (const op of readHistory(path.join(directory, FILES.history))) {
-    if (LAB.mark.is(op) && op.value === 'steady') rounds = 1;
-    if (FAULT.is(op)) rounds = Math.max(rounds, steps[op.value.id]?.round ?? 0);
-    if (FAULT.is(op) && op.value.phase === 'begun') proven.add(op.value.id);
-    if (FAULT.is(op) && op.value.phase === 'unproven') proven.delete(op.value.id);
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') rounds = 1;
+    if (FAULT_EVENT.is(op)) rounds = Math.max(rounds, steps[op.value.id]?.round ?? 0);
+    if (FAULT_EVENT.is(op) && op.value.phase === 'begun') proven.add(op.value.id);
+    if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') proven.delete(op.value.id);
   }
   const failed = results.verdict === 'fail' ? failedIn(results) : [];
   return {
@@ -211,7 +211,7 @@ function subjectOf(target: Target, { target: file, nodes, backend }: Options) {
   return {
     name: target.name,
     flags: flags.flatMap(([name, value]) => (value === null ? [] : `--${name} ${value}`)),
-    builder: target.builderOf?.(nodes, backend) ?? null,
+    builder: target.formatBuilder?.(nodes, backend) ?? null,
     builderImports: target.builderImports,
     hasCommand: target.hasCommand,
   };

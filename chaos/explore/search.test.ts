@@ -1,7 +1,7 @@
 import { recovery } from '../compose/times.ts';
 import { staysUp } from '../core/stays-up.ts';
 import { CheckerCategories } from './checker-categories.ts';
-import { readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import { readScenarioFile, toScenario } from '../core/scenario/file.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { seeded } from '../core/util/seeded.ts';
 import { FaultGenerator, findSparedServices, MOMENTS } from '../core/search/generator.ts';
@@ -69,7 +69,7 @@ describe('the search', () => {
     for (const steps of (await searched(() => ({}), 12)).played) {
       const text = formatScenario('one', { steps: GENERATOR.toSteps(steps), words: '', seed: 1 }, {});
       const target = { layout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
-      const scenario = scenarioOf(readScenarioFile('one.yml', target, null, text));
+      const scenario = toScenario(readScenarioFile('one.yml', target, null, text));
       const schedule = scenario.schedule({
         layout: LAYOUT,
         seed: 1,

@@ -1,4 +1,4 @@
-import { fakedClock } from '../backends/docker/clock.ts';
+import { createFakedClock } from '../backends/docker/clock.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { clock } from './clock.ts';
 describe('a wrong clock', () => {
@@ -28,7 +28,7 @@ describe('a wrong clock', () => {
 class FakeClock {
   readonly name = 'node1';
   readonly launchedAt = Date.now();
-  readonly clock = fakedClock(this, () => this.time());
+  readonly clock = createFakedClock(this, () => this.time());
   isMute = false;
   #offMs = 0;
 

@@ -2,15 +2,15 @@
 import { z } from 'zod';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes } from '../core/fault-spec.ts';
-import type { Check } from '../core/fault.ts';
+import type { EvidenceCheck } from '../core/fault.ts';
 import { MACHINE_TIME } from '../core/util/time.ts';
 import type { Time } from '../core/util/time.ts';
 import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
 import type { Steps } from './parts/steps.ts';
-import { onEach } from './parts/together.ts';
+import { createFaultPerNode } from './parts/together.ts';
 
 const fields = {
   nodes,
@@ -18,7 +18,7 @@ const fields = {
   driftPpm: z.int().min(-500_000).max(500_000).describe('how much too fast it runs, in ppm'),
 };
 
-export const clock: FaultKind<SpecOf<typeof fields>> = {
+export const clock: FaultKind<InferSpec<typeof fields>> = {
   name: 'clock',
   label: 'wrong clock',
   fields,
@@ -34,10 +34,16 @@ export const clock: FaultKind<SpecOf<typeof fields>> = {
       ? null
       : 'these clocks cannot start to drift during a run',
   make: (spec, cluster) =>
-    onEach(spec.nodes, cluster.nodes, (node) => wrongClock(spec, node, cluster.time ?? MACHINE_TIME)),
+    createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
+      wrongClock(spec, node, cluster.time ?? MACHINE_TIME),
+    ),
 };
 
-function wrongClock({ jumpMs, driftPpm }: SpecOf<typeof fields>, node: ClusterNode, time: Time): StepFault {
+function wrongClock(
+  { jumpMs, driftPpm }: InferSpec<typeof fields>,
+  node: ClusterNode,
+  time: Time,
+): StepFault {
   const [own, drift] = [offered(node.clock), driftPpm / 1e6];
   let since = 0;
   /** The engine may run on another machine, whose clock differs from the lab's. */
@@ -63,7 +69,13 @@ function wrongClock({ jumpMs, driftPpm }: SpecOf<typeof fields>, node: ClusterNo
   return new StepFault(steps, time);
 }
 
-function offCheck(node: string, offMs: number, wantedMs: number, slackMs: number, isLarge: boolean): Check {
+function offCheck(
+  node: string,
+  offMs: number,
+  wantedMs: number,
+  slackMs: number,
+  isLarge: boolean,
+): EvidenceCheck {
   return {
     claim: `${node}: clock ${Math.round(offMs)} ms ahead (${Math.round(wantedMs)} ± ${Math.round(slackMs)} wanted)`,
     holds: isLarge && Math.abs(offMs - wantedMs) <= slackMs,

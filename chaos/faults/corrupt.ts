@@ -7,14 +7,14 @@ import { z } from 'zod';
 import { NodeStartError } from '../core/cluster.ts';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes } from '../core/fault-spec.ts';
-import type { Check, Fault } from '../core/fault.ts';
+import type { EvidenceCheck, Fault } from '../core/fault.ts';
 import { seeded } from '../core/util/seeded.ts';
 import { kill } from './kill.ts';
 import { offered } from './parts/offered.ts';
-import { onTopOf, withChecks } from './parts/on-top.ts';
-import { onEach } from './parts/together.ts';
+import { extendFault, withChecks } from './parts/on-top.ts';
+import { createFaultPerNode } from './parts/together.ts';
 
 const fields = {
   nodes,
@@ -30,7 +30,7 @@ const fields = {
     ),
   seed: z.int().min(0).max(0xffff_ffff).describe('which bytes'),
 };
-type Corrupt = SpecOf<typeof fields>;
+type Corrupt = InferSpec<typeof fields>;
 
 /** A store's header, such as LMDB's two meta pages. Damage there makes all of it unreadable, as `zeroed` does. */
 const HEAD_BYTES = 8_192;
@@ -58,7 +58,7 @@ export const corrupt: FaultKind<Corrupt> = {
   examples: ({ nodes: [first] }) =>
     Object.fromEntries(fields.how.options.map((how) => [how, { nodes: [first], how, seed: 1 }])),
   make: (spec, cluster) =>
-    onEach(spec.nodes, cluster.nodes, (node) =>
+    createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
       damaged(spec, node, kill.make({ kind: 'kill', nodes: [node.name] }, cluster)),
     ),
 };
@@ -66,7 +66,7 @@ export const corrupt: FaultKind<Corrupt> = {
 function damaged(spec: Corrupt, node: ClusterNode, killed: Fault): Fault {
   const onState = (script: string): Promise<string> => offered(node.onState?.(script));
   const find = `file=$(find . -type f -path './${spec.file ?? '*'}' ! -name '.lab-*' -exec ls -S {} + | head -n 1)`;
-  const refusals: Check[] = [];
+  const refusals: EvidenceCheck[] = [];
   const lift = (): Promise<number> =>
     killed.lift().catch(async (error: unknown) => {
       if (!(error instanceof NodeStartError)) throw error;
@@ -77,7 +77,7 @@ function damaged(spec: Corrupt, node: ClusterNode, killed: Fault): Fault {
       await onState('cp .lab-undamaged "$(cat .lab-damaged)"');
       return killed.lift();
     });
-  const change = async (): Promise<readonly Check[]> => {
+  const change = async (): Promise<readonly EvidenceCheck[]> => {
     const random = seeded(spec.seed);
     const output = await onState(`${find}
 [ -n "$file" ] || { echo 'there is no such file' >&2; exit 1; }
@@ -95,7 +95,7 @@ echo $place $(cksum <.lab-undamaged) $(cksum <"$file") "$file"`);
     return [{ claim: `${node.name}: ${damage} (${before} → ${after})`, holds: before !== after }];
   };
   return {
-    ...onTopOf(killed, { name: 'corrupt', means: `a file is ${spec.how}`, change }),
+    ...extendFault(killed, { name: 'corrupt', means: `a file is ${spec.how}`, change }),
     lift,
     heal: async (options) => {
       await lift();

@@ -1,13 +1,13 @@
 /** Starts processes beside nodes that do nothing but use processor time. */
 import { z } from 'zod';
-import type { ClusterNode, Hogs } from '../core/cluster.ts';
+import type { ClusterNode, CpuHogs } from '../core/cluster.ts';
 import { HOG_SECONDS_MAX } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes } from '../core/fault-spec.ts';
 import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
-import { onEach } from './parts/together.ts';
+import { createFaultPerNode } from './parts/together.ts';
 
 const fields = {
   nodes,
@@ -17,7 +17,7 @@ const fields = {
 /** Twice what Node needs to start. How much more they get depends on the node's quota and the machine's load. */
 const USED_MS_MIN = 150;
 
-export const cpuHog: FaultKind<SpecOf<typeof fields>> = {
+export const cpuHog: FaultKind<InferSpec<typeof fields>> = {
   name: 'cpu-hog',
   label: 'busy processors',
   fields,
@@ -27,11 +27,12 @@ export const cpuHog: FaultKind<SpecOf<typeof fields>> = {
     proof: 'These processes run and use processor time.',
   },
   examples: ({ nodes: [first] }) => ({ four: { nodes: [first], hogs: 4 } }),
-  make: (spec, cluster) => onEach(spec.nodes, cluster.nodes, (node) => busyNeighbours(spec.hogs, node)),
+  make: (spec, cluster) =>
+    createFaultPerNode(spec.nodes, cluster.nodes, (node) => busyNeighbours(spec.hogs, node)),
 };
 
 function busyNeighbours(count: number, node: ClusterNode): StepFault {
-  let hogs: Hogs | null = null;
+  let hogs: CpuHogs | null = null;
   return new StepFault({
     name: 'cpu-hog',
     means: `${count} busy processes beside ${node.name}, for ${HOG_SECONDS_MAX} s at most`,

@@ -1,12 +1,12 @@
 /** Fills the disk of nodes to the last byte. The disk is a small file system that holds only their state. */
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
-import type { Check } from '../core/fault.ts';
+import type { EvidenceCheck } from '../core/fault.ts';
 import { disksOf, whyNotOnDisks } from './parts/disks.ts';
 import type { DiskUser, UsedDisk } from './parts/disks.ts';
 import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
-import { onEach } from './parts/together.ts';
+import { createFaultPerNode } from './parts/together.ts';
 
 /** A store has up to some megabytes free inside its own files. The check writes up to 10 MB to use them up. */
 const LARGE = 50_000;
@@ -30,7 +30,7 @@ export const diskFull: FaultKind<NodesSpec> = {
       : whyNotOnDisks(spec.nodes, nodes),
   make: (spec, { nodes }) => {
     const disks = disksOf(spec.nodes, nodes);
-    return onEach(
+    return createFaultPerNode(
       disks.map(({ name }) => name),
       disks,
       fullDisk,
@@ -40,7 +40,7 @@ export const diskFull: FaultKind<NodesSpec> = {
 
 function fullDisk({ name, disk, users }: UsedDisk): StepFault {
   let free = Number.NaN;
-  const checks = async (isFull: boolean): Promise<readonly Check[]> => [
+  const checks = async (isFull: boolean): Promise<readonly EvidenceCheck[]> => [
     { claim: `${name}: ${free} bytes free on its disk`, holds: isFull ? free === 0 : free > 0 },
     ...(await Promise.all(users.map((user) => tryWrites(user, isFull)))).flat(),
   ];
@@ -55,7 +55,7 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
 }
 
 /** @returns nothing for a node to which the lab cannot write, or whose refusal says nothing about the disk */
-async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly Check[]> {
+async function tryWrites(node: DiskUser, isFull: boolean): Promise<readonly EvidenceCheck[]> {
   if (node.tryWrite === undefined) return [];
   let result = await node.tryWrite(isFull ? LARGE : SMALL);
   for (let count = 1; isFull && result?.isAccepted === true && count < WRITES_MAX; count += 1)

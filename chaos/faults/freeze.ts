@@ -1,8 +1,8 @@
 /** Freezes nodes. Their sockets stay open, but nothing answers until they resume. */
 import { z } from 'zod';
-import type { FreezeHow } from '../core/cluster.ts';
+import type { FreezeMethod } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes } from '../core/fault-spec.ts';
 import { onProcesses } from './parts/process.ts';
 import type { ProcessSteps } from './parts/process.ts';
@@ -18,7 +18,7 @@ const fields = {
 /** Far longer than a healthy node needs to answer, but short enough for a check in every round. */
 const SILENT_MS = 250;
 
-export const freeze: FaultKind<SpecOf<typeof fields>> = {
+export const freeze: FaultKind<InferSpec<typeof fields>> = {
   name: 'freeze',
   label: 'frozen',
   fields,
@@ -49,7 +49,7 @@ export const freeze: FaultKind<SpecOf<typeof fields>> = {
     onProcesses(spec.nodes, cluster, stepsOf(spec.how ?? cluster.nodes[0]?.freezeMethods[0])),
 };
 
-function stepsOf(how: FreezeHow | undefined): ProcessSteps {
+function stepsOf(how: FreezeMethod | undefined): ProcessSteps {
   return {
     kind: 'freeze',
     means: how === 'sigstop' ? 'SIGSTOP to every process of' : 'the control group freezer stops',

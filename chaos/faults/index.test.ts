@@ -1,6 +1,6 @@
 import type { Cluster } from '../core/cluster.ts';
-import { examplesOf, injectorOf, parseSpec } from '../core/fault-kind.ts';
-import { namedBy } from '../core/fault-spec.ts';
+import { examplesOf, createInjector, parseSpec } from '../core/fault-kind.ts';
+import { getNamedNodes } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { isolate } from '../core/grudges.ts';
 import type { PlanContext } from '../core/scenario/scheduled.ts';
@@ -35,9 +35,9 @@ describe('a fault as data', () => {
   });
 
   it('names everybody whom it affects', () => {
-    expect(namedBy(parseSpec(BUILT_IN_FAULTS, PARTITION))).toEqual(['node1', 'node2']);
-    expect(namedBy({ kind: 'kill', nodes: ['node3'] })).toEqual(['node3']);
-    expect(namedBy({ kind: 'scale', to: 3 })).toEqual([]);
+    expect(getNamedNodes(parseSpec(BUILT_IN_FAULTS, PARTITION))).toEqual(['node1', 'node2']);
+    expect(getNamedNodes({ kind: 'kill', nodes: ['node3'] })).toEqual(['node3']);
+    expect(getNamedNodes({ kind: 'scale', to: 3 })).toEqual([]);
   });
 });
 
@@ -51,7 +51,7 @@ describe('the built-in faults', () => {
   });
 
   it('are unsupported on a cluster that lacks their capability', () => {
-    const { supports } = injectorOf(BUILT_IN_FAULTS, BARE);
+    const { supports } = createInjector(BUILT_IN_FAULTS, BARE);
     expect(supports({ kind: 'kill', nodes: ['a'] })).toBeNull();
     expect(supports({ kind: 'dns', nodes: ['a'] })).toContain('needs the capability dns');
     expect(supports({ kind: 'crash', nodes: ['a'] })).toContain('needs the capability crash');
@@ -68,8 +68,8 @@ it('a kind that has only a name and `make` gets a verb, and can be injected', ()
       .get('flood')
       ?.plan(['a'], {}, {} as PlanContext),
   ).toEqual({ spec });
-  expect(injectorOf(faults, BARE).fault(spec)).toBe(made);
-  expect(injectorOf(faults, BARE).describe(spec)).toMatchObject({
+  expect(createInjector(faults, BARE).fault(spec)).toBe(made);
+  expect(createInjector(faults, BARE).describe(spec)).toMatchObject({
     label: 'flood',
     effect: 'blurred',
     nodes: ['a'],

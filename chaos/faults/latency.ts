@@ -1,7 +1,7 @@
 /** Delays links: everything arrives later, in order, by a fixed time plus or minus a jitter. */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes, ports } from '../core/fault-spec.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
 import { Duration } from '../core/util/files.ts';
@@ -16,7 +16,7 @@ const fields = {
 
 const Delay = Duration.refine((ms) => Number.isInteger(ms) && ms <= 10_000, 'must be whole ms, up to 10s');
 
-export const latency: FaultKind<SpecOf<typeof fields>> = {
+export const latency: FaultKind<InferSpec<typeof fields>> = {
   name: 'latency',
   fields,
   needs: 'delay',

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
 import { coversPort, nodes, ports } from '../core/fault-spec.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { FOR_EVER_MS, TEST } from '../core/link.ts';
 import type { Action, Condition, ConditionOf, Request } from '../core/link.ts';
@@ -71,7 +71,7 @@ const OPTIONS = {
 };
 const fields = { nodes, from: nodes.optional().describe(`nodes, or ${TEST}; default: all`), ...OPTIONS };
 
-type LinkSpec = SpecOf<typeof fields>;
+type LinkSpec = InferSpec<typeof fields>;
 type Options = z.output<z.ZodObject<typeof OPTIONS>>;
 
 /** Asks a function of a test about a request. It never rejects. */
@@ -136,12 +136,12 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
             ...options,
           }),
         ),
-        problemOf: (given, layout) => {
+        findProblem: (given, layout) => {
           const strange = [From.parse(given['from']) ?? []]
             .flat()
             .find((one) => sourcesOf(one, layout).length === 0);
           const known = [...layout.services.keys(), TEST].join(', ');
-          return strange === undefined ? problemOf(given) : `from: ${strange} is not one of ${known}`;
+          return strange === undefined ? findProblem(given) : `from: ${strange} is not one of ${known}`;
         },
       },
     },
@@ -164,7 +164,7 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
     whyNot: (spec) =>
       spec.predicate !== undefined && predicates === undefined
         ? 'its predicate exists only in the test that has injected it'
-        : problemOf(spec),
+        : findProblem(spec),
     make: (spec, { network }) => {
       const about = { kind: 'link', means: inWords(spec), hitsMin: spec.reconnection ? 2 : 1 };
       const seen = new Set<string>();
@@ -262,7 +262,7 @@ function directionOf(leg: string): Action['at'] {
   return leg === 'request' ? 'toTarget' : 'toDialler';
 }
 
-function problemOf(options: Readonly<Record<string, unknown>>): string | null {
+function findProblem(options: Readonly<Record<string, unknown>>): string | null {
   const [effect, ...more] = effectsOf(options);
   const has = (name: string): boolean => options[name] !== undefined;
   if (effect === undefined || more.length > 0)

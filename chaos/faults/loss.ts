@@ -3,7 +3,7 @@
  */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes, ports } from '../core/fault-spec.ts';
 import { offered } from './parts/offered.ts';
 
@@ -13,7 +13,7 @@ const fields = {
   ports,
 };
 
-export const loss: FaultKind<SpecOf<typeof fields>> = {
+export const loss: FaultKind<InferSpec<typeof fields>> = {
   name: 'loss',
   label: 'packet loss',
   fields,

@@ -1,9 +1,17 @@
 /** Cuts links: a node drops all packets of the nodes against which it holds a grudge, on some ports or all. */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { FaultSpec, Grudges, SpecOf } from '../core/fault-spec.ts';
+import type { FaultSpec, Grudges, InferSpec } from '../core/fault-spec.ts';
 import { grudges, nodes, ports } from '../core/fault-spec.ts';
-import { bridge, halves, isolate, majoritiesRing, minorityThird, oneWay, split } from '../core/grudges.ts';
+import {
+  bridge,
+  halves,
+  isolate,
+  majoritiesRing,
+  minorityThird,
+  oneWay,
+  splitNodes,
+} from '../core/grudges.ts';
 import { ScenarioUnsupportedError } from '../core/lab.ts';
 import type { Verb } from '../core/scenario/verb.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
@@ -30,7 +38,7 @@ const VERBS: Readonly<Record<string, Verb>> = {
     (names, { direction, ...cut }, { layout }) => {
       const others = layout.nodes.filter((node) => !names.includes(node));
       if (direction === undefined)
-        return { ...specOf(split(layout.nodes, [names, others]), cut), isolated: names };
+        return { ...specOf(splitNodes(layout.nodes, [names, others]), cut), isolated: names };
       return specOf(oneWay(layout.nodes, ...(direction === 'in' ? names : others)), cut);
     },
   ),
@@ -42,10 +50,10 @@ const VERBS: Readonly<Record<string, Verb>> = {
     if (names.length >= RING_MIN) return majoritiesRing(names);
     throw new ScenarioUnsupportedError(`a ring of majorities needs ${RING_MIN} nodes, not ${names.length}`);
   }),
-  mesh: shape((names) => split(names, [])),
+  mesh: shape((names) => splitNodes(names, [])),
 };
 
-export const partition: FaultKind<SpecOf<typeof fields>> = {
+export const partition: FaultKind<InferSpec<typeof fields>> = {
   name: 'partition',
   fields,
   needs: 'cut',

@@ -7,7 +7,7 @@ import type { NodesSpec } from '../core/fault-spec.ts';
 import { allOrFirstError } from '../core/util/settle.ts';
 import { kill } from './kill.ts';
 import { disksOf, whyNotOnDisks } from './parts/disks.ts';
-import { onTopOf } from './parts/on-top.ts';
+import { extendFault } from './parts/on-top.ts';
 
 export const powerLoss: FaultKind<NodesSpec> = {
   name: 'power-loss',
@@ -23,7 +23,7 @@ export const powerLoss: FaultKind<NodesSpec> = {
   whyNot: (spec, { nodes }) => whyNotOnDisks(spec.nodes, nodes),
   make: (spec, cluster) => {
     const disks = disksOf(spec.nodes, cluster.nodes);
-    return onTopOf(kill.make(spec, cluster), {
+    return extendFault(kill.make(spec, cluster), {
       name: 'power-loss',
       means: 'the disks lose what was not flushed',
       before: async () => {

@@ -3,10 +3,10 @@ import { ANSWER_LIMIT_MS } from '../core/cluster.ts';
 import type { ClusterNode } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
-import type { Check } from '../core/fault.ts';
+import type { EvidenceCheck } from '../core/fault.ts';
 import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
-import { onEach } from './parts/together.ts';
+import { createFaultPerNode } from './parts/together.ts';
 
 export const restartElsewhere: FaultKind<NodesSpec> = {
   name: 'restart-elsewhere',
@@ -22,13 +22,13 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
     proof: 'The address of the node has changed, and the node answers there if the lab knows a request.',
   },
   examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  make: (spec, cluster) => onEach(spec.nodes, cluster.nodes, startElsewhere),
+  make: (spec, cluster) => createFaultPerNode(spec.nodes, cluster.nodes, startElsewhere),
 };
 
 function startElsewhere(node: ClusterNode): StepFault {
   let moved = { from: '', to: '' };
   // Whether a node without a known request gets ready there is a finding, and no evidence.
-  const isThere = async (): Promise<readonly Check[]> => {
+  const isThere = async (): Promise<readonly EvidenceCheck[]> => {
     const answer = (await node.ask?.(ANSWER_LIMIT_MS)) ?? null;
     return answer === null
       ? [{ claim: `${node.name} was started again`, holds: moved.to !== '' }]

@@ -1,7 +1,7 @@
 /** Stops or kills nodes and starts them again at once, so there is nothing to lift. */
 import { z } from 'zod';
 import type { FaultKind } from '../core/fault-kind.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { nodes } from '../core/fault-spec.ts';
 import { onProcesses } from './parts/process.ts';
 import type { ProcessSteps } from './parts/process.ts';
@@ -11,7 +11,7 @@ const fields = {
   how: z.enum(['sigterm', 'sigkill']).describe('asked to end, or killed'),
 };
 
-export const restart: FaultKind<SpecOf<typeof fields>> = {
+export const restart: FaultKind<InferSpec<typeof fields>> = {
   name: 'restart',
   fields,
   effect: 'restarted',
@@ -30,7 +30,7 @@ export const restart: FaultKind<SpecOf<typeof fields>> = {
   make: (spec, cluster) => onProcesses(spec.nodes, cluster, stepsOf(spec)),
 };
 
-function stepsOf({ how }: SpecOf<typeof fields>): ProcessSteps {
+function stepsOf({ how }: InferSpec<typeof fields>): ProcessSteps {
   return {
     kind: 'restart',
     means: `${how === 'sigkill' ? 'SIGKILL' : 'SIGTERM'} and a restart of`,

@@ -5,7 +5,7 @@ import { newDirectory } from '../../test/support/directory.ts';
 import { changeFiles } from '../backends/state.ts';
 import { NodeStartError } from '../core/cluster.ts';
 import type { Cluster, StateChange } from '../core/cluster.ts';
-import { injectorOf } from '../core/fault-kind.ts';
+import { createInjector } from '../core/fault-kind.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
@@ -86,5 +86,5 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
       return { launchedAt: 0 };
     },
   };
-  return injectorOf(BUILT_IN_FAULTS, { nodes: [node] } as unknown as Cluster).fault(spec);
+  return createInjector(BUILT_IN_FAULTS, { nodes: [node] } as unknown as Cluster).fault(spec);
 }

@@ -5,12 +5,12 @@
 import type { ClusterNode, StateChange, StateChecksums } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import type { NodesSpec } from '../core/fault-spec.ts';
-import type { Check } from '../core/fault.ts';
+import type { EvidenceCheck } from '../core/fault.ts';
 import { allOrFirstError } from '../core/util/settle.ts';
 import { freeze } from './freeze.ts';
 import { kill } from './kill.ts';
 import { offered } from './parts/offered.ts';
-import { onTopOf } from './parts/on-top.ts';
+import { extendFault } from './parts/on-top.ts';
 
 interface Change {
   readonly label: string;
@@ -45,7 +45,7 @@ export const restore = changing('restore', {
 });
 
 function changing(name: StateChange, { label, base, means, proof, holds }: Change): FaultKind<NodesSpec> {
-  const check = async (node: ClusterNode): Promise<Check> => {
+  const check = async (node: ClusterNode): Promise<EvidenceCheck> => {
     const sums = await offered(node.changeState?.(name));
     const [before, after, saved] = [sums.before, sums.after, sums.backup].map((sum) => sum || '–');
     return {
@@ -65,7 +65,7 @@ function changing(name: StateChange, { label, base, means, proof, holds }: Chang
     whyNot: (spec, cluster) => (name === 'wipe' ? null : (freeze.whyNot?.(spec, cluster) ?? null)),
     make: (spec, cluster) => {
       const affected = cluster.nodes.filter((node) => spec.nodes.includes(node.name));
-      return onTopOf(base.make(spec, cluster), {
+      return extendFault(base.make(spec, cluster), {
         name,
         means,
         change: () => allOrFirstError(affected.map(check)),

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { FILE_CALLS } from '../core/cluster.ts';
 import type { FaultKind } from '../core/fault-kind.ts';
 import { nodes } from '../core/fault-spec.ts';
-import type { SpecOf } from '../core/fault-spec.ts';
+import type { InferSpec } from '../core/fault-spec.ts';
 import { offered } from './parts/offered.ts';
 import { onProcesses } from './parts/process.ts';
 
@@ -20,7 +20,7 @@ const fields = {
     .describe('kill the node while the call is held, or fail the call'),
 };
 
-export const syscall: FaultKind<SpecOf<typeof fields>> = {
+export const syscall: FaultKind<InferSpec<typeof fields>> = {
   name: 'syscall',
   label: 'system call',
   fields,

@@ -20,8 +20,8 @@ import { unprovenOf, verdictOf } from '../core/run/verdict.ts';
 import { differencesOfSteps, isSame, shippedAs } from './shipped.ts';
 import { readAbort } from '../core/run/abort.ts';
 import { HistoryUnreadableError } from '../core/history/op.ts';
-import type { OpOf } from '../core/history/op.ts';
-import { LAB, FAULT } from '../core/history/events.ts';
+import type { InferOp } from '../core/history/op.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
 export interface Judgement {
   /** as recorded */
@@ -101,15 +101,15 @@ export function unjudgedIn(results: Results): readonly string[] {
 /** The parts of results.json that can be recomputed from the history. */
 interface Again {
   /** each line that names a run */
-  readonly begun: readonly OpOf<typeof LAB.run>['value'][];
+  readonly begun: readonly InferOp<typeof LAB_EVENTS.run>['value'][];
   readonly checks: readonly CheckResult[];
   readonly measurements: readonly object[];
   readonly calls: Results['calls'];
   readonly faults: number;
   readonly mayBeUnsupported: boolean;
   readonly chapters: Results['chapters'];
-  readonly faultLines: readonly OpOf<typeof FAULT>[];
-  readonly chapterLines: readonly OpOf<typeof LAB.chapter>[];
+  readonly faultLines: readonly InferOp<typeof FAULT_EVENT>[];
+  readonly chapterLines: readonly InferOp<typeof LAB_EVENTS.chapter>[];
 }
 
 /** One pass over the history. */
@@ -123,14 +123,14 @@ async function readAgain(file: string, results: Results, target: TargetSchema): 
       results.nodes,
     ));
   let mayBeUnsupported = true;
-  const faultLines: OpOf<typeof FAULT>[] = [];
-  const chapterLines: OpOf<typeof LAB.chapter>[] = [];
+  const faultLines: InferOp<typeof FAULT_EVENT>[] = [];
+  const chapterLines: InferOp<typeof LAB_EVENTS.chapter>[] = [];
   for await (const op of readHistory(file)) {
     // An unsupported scenario ends before its first step. Until then, the lab only monitors the nodes.
-    mayBeUnsupported &&= LAB.run.is(op) || target.isMonitoring?.(op) === true;
-    if (LAB.run.is(op)) begun.push(op.value);
-    if (FAULT.is(op)) faultLines.push(op);
-    if (LAB.chapter.is(op)) chapterLines.push(op);
+    mayBeUnsupported &&= LAB_EVENTS.run.is(op) || target.isMonitoring?.(op) === true;
+    if (LAB_EVENTS.run.is(op)) begun.push(op.value);
+    if (FAULT_EVENT.is(op)) faultLines.push(op);
+    if (LAB_EVENTS.chapter.is(op)) chapterLines.push(op);
     judgementOf().add(op);
   }
   const { tally, measurements, chapters } = judgementOf();

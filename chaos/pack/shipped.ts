@@ -4,8 +4,8 @@ import { scenariosIn } from '../core/run/results.ts';
 import type { Results } from '../core/run/results.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { readRunPlan } from '../core/run/run-directory.ts';
-import type { OpOf } from '../core/history/op.ts';
-import type { FAULT, LAB } from '../core/history/events.ts';
+import type { InferOp } from '../core/history/op.ts';
+import type { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import { inChapters } from '../core/scenario/chapters.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
 import type { Target } from '../core/target.ts';
@@ -32,8 +32,8 @@ export function shippedAs(results: Results, known: Target | null): Scenario | un
 }
 
 interface Lines {
-  readonly faultLines: readonly OpOf<typeof FAULT>[];
-  readonly chapterLines: readonly OpOf<typeof LAB.chapter>[];
+  readonly faultLines: readonly InferOp<typeof FAULT_EVENT>[];
+  readonly chapterLines: readonly InferOp<typeof LAB_EVENTS.chapter>[];
 }
 
 /** A failed run may have fewer steps, because it was shrunk. @returns in English, what differs */

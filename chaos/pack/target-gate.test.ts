@@ -4,11 +4,11 @@ import { LATTICE } from '../../gate/target.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
 import { ANY_TARGET } from '../compose/schema.ts';
 import { recoveryFrom } from '../core/history/measures.ts';
-import type { Lab } from '../core/lab.ts';
+import type { RunContext } from '../core/lab.ts';
 import type { Attempt, Gate, GateResults } from '../core/run/results.ts';
 import { FILES, writeJson } from '../core/run/run-directory.ts';
 import type { Scenario } from '../core/scenario/scenario.ts';
-import { scheduled } from '../core/scenario/scheduled.ts';
+import { defineScenario } from '../core/scenario/scheduled.ts';
 import type { Target } from '../core/target.ts';
 import { runGateAndReport } from '../report/write.ts';
 import { EXIT_CODES } from '../core/verdict.ts';
@@ -134,7 +134,7 @@ async function verifiedPack(directory: string, packed: Parameters<typeof writePa
 /** A system whose node crashes in the scenario `crash`. */
 function targetOf(breaks: readonly string[]): Target {
   const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as Cluster;
-  const recover = async (lab: Lab, from: number): Promise<void> =>
+  const recover = async (lab: RunContext, from: number): Promise<void> =>
     lab.measured({ what: recoveryFrom(0), from, ms: 1, budgetMs: null, round: 0 });
   return {
     name: 'db',
@@ -156,7 +156,7 @@ function targetOf(breaks: readonly string[]): Target {
 }
 
 function createScenario(name: string): Scenario {
-  return { ...scheduled({ name, says: 'it stays up', steps: () => [] }), seed: name.length };
+  return { ...defineScenario({ name, says: 'it stays up', steps: () => [] }), seed: name.length };
 }
 
 function gateOf(breaks: readonly string[], changes: Partial<Target> = {}): Promise<Gate> {

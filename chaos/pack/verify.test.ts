@@ -14,7 +14,7 @@ import { renderVerified } from './text.ts';
 import { verifyPack, type Verified } from './verify.ts';
 import { writePack } from './write.ts';
 import { newDirectory } from '../../test/support/directory.ts';
-import { LAB } from '../core/history/events.ts';
+import { LAB_EVENTS } from '../core/history/events.ts';
 import { OBSERVED } from '../../gate/observations.ts';
 
 const [PROOF] = sampleProofs();
@@ -125,7 +125,7 @@ describe('a pack that is judged again', () => {
       });
     const watched = JSON.stringify({ ...OBSERVED.unreachable.op('it is stopped', 'a'), time: 1 });
     await expect(verify(relabelled([watched, '']), null)).resolves.toBeDefined();
-    const died = JSON.stringify({ ...LAB.died.op({ exitCode: 1, said: '' }, 'a'), time: 1 });
+    const died = JSON.stringify({ ...LAB_EVENTS.died.op({ exitCode: 1, said: '' }, 'a'), time: 1 });
     for (const pack of [relabelled(played, results.calls), relabelled([died, ''])])
       await expect(verify(pack, null)).rejects.toThrow('says unsupported, but its history was played');
   });
@@ -360,7 +360,7 @@ async function honestRun(): Promise<Record<string, string>> {
     nodes: NODES,
   } as const;
   const lines = [
-    { ...LAB.run.op({ version: 2, ...about, claims: SCENARIOS.get('node-kill')?.claims }), time: 0 },
+    { ...LAB_EVENTS.run.op({ version: 2, ...about, claims: SCENARIOS.get('node-kill')?.claims }), time: 0 },
     ...story.lines,
   ];
   const directory = path.join(place, 'made');

@@ -3,7 +3,7 @@
  * from the checkers' verdicts. The page, the summary of a CI job and --verbose all show these same tables.
  */
 import { quantile } from '../core/util/quantile.ts';
-import { isRecovery, seriesOf } from '../core/history/measures.ts';
+import { isRecovery, getSeriesName } from '../core/history/measures.ts';
 
 import type { Verdict } from '../core/verdict.ts';
 import { failedChapters, scenariosIn } from '../core/run/results.ts';
@@ -252,7 +252,7 @@ function timesOf({ results, target: { budgetsSay } }: Gate, counted: readonly At
   const all = counted
     .flatMap((one) => one.results.measurements)
     .filter(({ what, budgetMs }) => budgetMs !== null || isRecovery(what))
-    .map(({ what, ms, budgetMs }) => ({ what: seriesOf(what), ms: ms ?? Infinity, budgetMs }));
+    .map(({ what, ms, budgetMs }) => ({ what: getSeriesName(what), ms: ms ?? Infinity, budgetMs }));
   const shown = (ms: number): string => (Number.isFinite(ms) ? `${Math.round(ms)} ms` : 'never');
   const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${what} ${budgetMs}`);
   return {

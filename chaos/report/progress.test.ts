@@ -4,7 +4,7 @@ import path from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { newDirectory } from '../../test/support/directory.ts';
 import { sampleResults } from '../../test/support/lab/sample-results.ts';
-import { FAULT, LAB } from '../core/history/events.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import { runsOf } from '../core/run/gate.ts';
 import { LATTICE } from '../../gate/target.ts';
 import { Progress } from './progress.ts';
@@ -42,7 +42,10 @@ describe('the lines of a gate', () => {
     const { output, progress, startChapter, endChapter } = startGate();
     startChapter('p2p-cut');
     const fault = { id: 0, spec: { kind: 'kill' }, label: '', destroysState: false, nodes: [] };
-    progress.operationAdded({ ...FAULT.op({ ...fault, effect: 'stopped', phase: 'unproven' }), time: 0 });
+    progress.operationAdded({
+      ...FAULT_EVENT.op({ ...fault, effect: 'stopped', phase: 'unproven' }),
+      time: 0,
+    });
     endChapter();
     expect(output.text).toMatch(/^\? p2p-cut +a fault is not proven/);
   });
@@ -153,7 +156,7 @@ function startGate({ terminal = {}, env = {}, verbose = false, isAsExpected = tr
     drawBar,
     getSecondsLeft: () => Number(/about (\d+) s left/.exec(drawBar())?.[1]),
     startChapter: (name: string) =>
-      progress.operationAdded({ ...LAB.chapter.op({ name, says: '', claims: {} }), time: 0 }),
-    endChapter: () => progress.operationAdded({ ...LAB.chapterEnd.op(null), time: 1 }),
+      progress.operationAdded({ ...LAB_EVENTS.chapter.op({ name, says: '', claims: {} }), time: 0 }),
+    endChapter: () => progress.operationAdded({ ...LAB_EVENTS.chapterEnd.op(null), time: 1 }),
   };
 }

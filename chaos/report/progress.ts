@@ -4,7 +4,7 @@
  */
 import { appendFileSync } from 'node:fs';
 import path from 'node:path';
-import { FAULT, LAB } from '../core/history/events.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import type { Op } from '../core/history/op.ts';
 import type { GateObserver, GateOptions, PlannedRun, RunStart } from '../core/run/gate.ts';
 import type { Attempt } from '../core/run/results.ts';
@@ -99,14 +99,14 @@ export class Progress implements GateObserver {
     this.#summarizer?.add(op);
     const ownEntry = this.#run?.parts.find(({ scenario }) => scenario === this.#run?.scenario);
 
-    if (LAB.chapter.is(op)) {
+    if (LAB_EVENTS.chapter.is(op)) {
       const entry = this.#run?.parts.find(({ scenario }) => scenario.name === op.value.name);
       if (entry !== undefined) this.#startScenario(entry, op.time, op.value.skipped);
-    } else if (LAB.mark.is(op) && op.value === 'steady' && ownEntry !== undefined) {
+    } else if (LAB_EVENTS.mark.is(op) && op.value === 'steady' && ownEntry !== undefined) {
       this.#startScenario(ownEntry, op.time);
-    } else if (FAULT.is(op) && op.value.phase === 'unproven' && this.#scenario !== null) {
+    } else if (FAULT_EVENT.is(op) && op.value.phase === 'unproven' && this.#scenario !== null) {
       this.#scenario.hasUnprovenFault = true;
-    } else if (LAB.chapterEnd.is(op) && this.#scenario?.isChapter === true) {
+    } else if (LAB_EVENTS.chapterEnd.is(op) && this.#scenario?.isChapter === true) {
       this.#finishChapter(this.#scenario, op.time);
     }
   }

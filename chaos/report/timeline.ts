@@ -1,10 +1,10 @@
 /** The timeline of a run: the lanes of its workloads, its faults and its marks. It is built in bounded memory. */
 import type { FaultSpec } from '../core/fault-spec.ts';
 import type { Lane } from '../core/lane.ts';
-import type { Workload } from '../core/workload.ts';
-import type { Op, OpOf } from '../core/history/op.ts';
-import { Calls } from '../core/history/call.ts';
-import { LAB, FAULT } from '../core/history/events.ts';
+import type { TargetWorkload } from '../core/workload.ts';
+import type { Op, InferOp } from '../core/history/op.ts';
+import { CallTracker } from '../core/history/call.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 
 export interface Timeline {
   readonly from: number;
@@ -21,7 +21,7 @@ export interface Timeline {
 /** One lane of one node. Each state holds until the next change. */
 export interface Strip {
   readonly node: string;
-  readonly lane: Omit<Lane, 'stateOf'>;
+  readonly lane: Omit<Lane, 'findState'>;
   readonly changes: readonly Change[];
 }
 
@@ -59,14 +59,14 @@ const CHANGES_MAX = 20_000;
 /** Writes drawn at most: 20 a second for almost three hours. */
 const WRITES_MAX = 200_000;
 
-type Drawn = Pick<Workload, 'lanes' | 'visibility' | 'markOf'>;
+type Drawn = Pick<TargetWorkload, 'lanes' | 'visibility' | 'findMark'>;
 
 export class TimelineBuilder {
   readonly #workloads: readonly Drawn[];
   readonly #lanes: readonly Lane[];
   readonly #visibility: Drawn['visibility'];
   readonly #readers: number;
-  readonly #calls = new Calls();
+  readonly #calls = new CallTracker();
   /** by node */
   readonly #changes: Map<string, Map<Lane, Change[]>>;
   readonly #writes = new Map<string, { readonly ackedAt: number; readonly seenAt: number[] }>();
@@ -88,12 +88,12 @@ export class TimelineBuilder {
     const call = this.#calls.add(op);
     this.#to = Math.max(this.#to, at);
     for (const lane of this.#lanes) {
-      const state = lane.stateOf(op, call);
+      const state = lane.findState(op, call);
       if (state !== null) this.#change(node, lane, { at, state });
     }
-    for (const label of [markOf(op), ...this.#workloads.map((workload) => workload.markOf?.(op))])
+    for (const label of [findMark(op), ...this.#workloads.map((workload) => workload.findMark?.(op))])
       if (typeof label === 'string') this.#marks.push({ at, label, node });
-    if (FAULT.is(op)) this.#fault(op);
+    if (FAULT_EVENT.is(op)) this.#fault(op);
     const written = call?.outcome === 'ok' ? this.#visibility?.keyWrittenBy(call) : null;
     if (written && this.#writes.size < WRITES_MAX) this.#writes.set(written, { ackedAt: at, seenAt: [] });
     this.#writes.get(this.#visibility?.keySeenIn(op) ?? '')?.seenAt.push(at);
@@ -128,17 +128,17 @@ export class TimelineBuilder {
     this.#changes.set(node, byLane.set(lane, kept));
   }
 
-  #fault({ time: at, value: { id, phase, spec, nodes, label } }: OpOf<typeof FAULT>): void {
+  #fault({ time: at, value: { id, phase, spec, nodes, label } }: InferOp<typeof FAULT_EVENT>): void {
     if (phase === 'begun') this.#bands.push({ id, from: at, to: null, label, nodes: affected(spec, nodes) });
     const open = this.#bands.findLast((band) => band.id === id);
     if (phase === 'lifted' && open !== undefined) open.to = at;
   }
 }
 
-function markOf(op: Op): string | null {
-  if (LAB.mark.is(op)) return op.value;
-  if (LAB.limit.is(op)) return `timeout: ${op.value.what}`;
-  return LAB.died.is(op) ? 'crashed' : null;
+function findMark(op: Op): string | null {
+  if (LAB_EVENTS.mark.is(op)) return op.value;
+  if (LAB_EVENTS.limit.is(op)) return `timeout: ${op.value.what}`;
+  return LAB_EVENTS.died.is(op) ? 'crashed' : null;
 }
 
 /** The nodes that a partition separates from the most others; with two equal halves, all nodes. */

@@ -5,16 +5,16 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe } from '../api/protocol.ts';
 import type { Commands, Request, UncheckedStep } from '../api/protocol.ts';
-import type { Outcome, SweepChoices, Swept } from '../api/types.ts';
+import type { LabResult, SweepOptions, SweepResult } from '../api/types.ts';
 import type { Invoke } from '../workloads/custom/host.ts';
 import { handleOf } from '../workloads/custom/module.ts';
 import type { NodeHandle } from '../workloads/custom/types.ts';
 import type { Cluster } from '../core/cluster.ts';
 import { parseSpec } from '../core/fault-kind.ts';
-import { namedBy } from '../core/fault-spec.ts';
+import { getNamedNodes } from '../core/fault-spec.ts';
 import { poll } from '../core/util/poll.ts';
-import type { Clients } from '../core/workload.ts';
-import type { Lab } from '../core/lab.ts';
+import type { WorkloadClients } from '../core/workload.ts';
+import type { RunContext } from '../core/lab.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Schedule } from '../core/nemesis/schedule.ts';
 import type { ActiveFault, Nemesis } from '../core/nemesis/nemesis.ts';
@@ -29,11 +29,11 @@ import { FILES } from '../core/run/run-directory.ts';
 import { scheduleOf } from '../core/run/run.ts';
 import type { RunOptions } from '../core/run/run.ts';
 import { STABLE_MS, sweep } from '../sweep/command.ts';
-import { subjectOf } from './subject.ts';
+import { createSubject } from './subject.ts';
 
 interface Started {
-  readonly lab: Lab;
-  readonly clients: readonly Clients[];
+  readonly lab: RunContext;
+  readonly clients: readonly WorkloadClients[];
   readonly nemesis: Nemesis;
   /** @throws BadFileError */
   readonly plan: (steps: readonly UncheckedStep[]) => Schedule['steps'];
@@ -51,11 +51,11 @@ export class Session implements Commands {
   readonly #finishing = Promise.withResolvers<void>();
   readonly #faults = new Map<number, ActiveFault>();
   #isFinishing = false;
-  #sweeping: Promise<Swept> | null = null;
+  #sweeping: Promise<SweepResult> | null = null;
   #directory: string | null = null;
   #ids = 0;
   #started: Started | null = null;
-  #outcome: Promise<Outcome> | null = null;
+  #outcome: Promise<LabResult> | null = null;
   /** known before the clients start, because the test's functions may ask for its nodes */
   #cluster: Cluster | null = null;
 
@@ -76,13 +76,13 @@ export class Session implements Commands {
     return { nodes: this.#started.lab.cluster.nodes.map(({ name }) => name), seed };
   }
 
-  sweep(request: Request, choices: SweepChoices): Promise<Swept> {
+  sweep(request: Request, choices: SweepOptions): Promise<SweepResult> {
     const { claims, variables, resultsIn = 'chaos-results' } = request;
     if ('containers' in request.subject)
       throw new TypeError('a sweep needs a compose project, which it can start anew');
-    const sweeping = async (): Promise<Swept> => {
+    const sweeping = async (): Promise<SweepResult> => {
       await this.#shared.close();
-      const { target, nodes } = await this.#subjectOf(request, STABLE_MS);
+      const { target, nodes } = await this.#createSubject(request, STABLE_MS);
       const frame = { ...(claims && { claims }), ...(variables && { variables }) } as Frame;
       const [signal, progress, seed] = [this.#aborting.signal, this.#progress, seedOf(request)];
       return sweep(target, {
@@ -107,7 +107,7 @@ export class Session implements Commands {
     const { id, spec } = fault.step;
     this.#faults.set(id, fault);
     if (fault.begunAt === null) await this.heal(id);
-    return { id, nodes: spec.isolated ?? namedBy(spec) };
+    return { id, nodes: spec.isolated ?? getNamedNodes(spec) };
   }
 
   async heal(id: number): Promise<void> {
@@ -157,7 +157,7 @@ export class Session implements Commands {
       : readFileSync(path.join(this.#directory, `${name}.log`), 'utf8');
   }
 
-  finish(): Promise<Outcome> {
+  finish(): Promise<LabResult> {
     this.#isFinishing = true;
     this.#finishing.resolve();
     return this.#outcome ?? Promise.reject(new Error('the lab has not started'));
@@ -193,7 +193,7 @@ export class Session implements Commands {
 
   async #run(request: Request, seed: number, started: (parts: Started) => void): Promise<Run> {
     const [{ signal }, progress] = [this.#aborting, this.#progress];
-    const { target: plain, nodes } = await this.#subjectOf(request);
+    const { target: plain, nodes } = await this.#createSubject(request);
     const asking = linkWith(async (id, text) => {
       const { value } = await this.#invoke({ path: ['predicates', String(id)], context: { text } }, signal);
       return value === true;
@@ -249,11 +249,11 @@ export class Session implements Commands {
     return isShared ? this.#shared.run(options, key, runAndReport) : runAndReport(options);
   }
 
-  #subjectOf(request: Request, stableMs?: number): ReturnType<typeof subjectOf> {
+  #createSubject(request: Request, stableMs?: number): ReturnType<typeof createSubject> {
     const { outline = { workloads: {}, checks: {}, faults: {} } } = request;
     const invokerOn = (cluster: Cluster): Invoke => ((this.#cluster = cluster), this.#invoke);
     const options = { signal: this.#aborting.signal, progress: this.#progress };
-    return subjectOf(request, { source: 'Lab', outline, invokerOn }, options, stableMs);
+    return createSubject(request, { source: 'Lab', outline, invokerOn }, options, stableMs);
   }
 
   /** If the run ends first, this throws its reasons. */
@@ -293,7 +293,7 @@ function seedOf(request: Request): number {
   throw new RangeError(`a seed must be a whole number from 0 to ${SEED_MAX}`);
 }
 
-function outcomeOf({ results, proofs, directory }: Run): Outcome {
+function outcomeOf({ results, proofs, directory }: Run): LabResult {
   const { verdict, reasons, checks, aborts, cleanUp, seed } = results;
   const unproven = results.unproven;
   return {

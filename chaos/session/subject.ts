@@ -2,7 +2,7 @@
 import path from 'node:path';
 import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
-import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../core/scenario/file.ts';
+import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../core/scenario/file.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import type { Target } from '../core/target.ts';
 import { extend } from '../workloads/custom/index.ts';
@@ -30,14 +30,14 @@ type Subject = Pick<RunOptions, 'target' | 'nodes'>;
 /** What the module of a plug-in exports, so that a test can `use` it. */
 export interface PluginModule {
   /** @param request the files of `Lab.compose`, and the replicas of `scale` by service. @throws if it does not fit */
-  readonly subjectOf: (request: {
+  readonly createSubject: (request: {
     readonly compose: readonly string[];
     readonly scale: Readonly<Record<string, number>>;
   }) => Subject;
 }
 
 /** @param own the test's functions. @param stableMs see `targetOf`. @throws TypeError, RangeError, BadFileError */
-export async function subjectOf(
+export async function createSubject(
   request: Request,
   own: Hosted,
   options: Options,
@@ -48,7 +48,7 @@ export async function subjectOf(
     throw new TypeError('a plug-in cannot be shared');
   if (use !== undefined && 'plugin' in use) {
     const compose = 'compose' in subject ? subject.compose : [];
-    return withOwn(((await import(use.plugin)) as PluginModule).subjectOf({ compose, scale }), own);
+    return withOwn(((await import(use.plugin)) as PluginModule).createSubject({ compose, scale }), own);
   }
   if ('target' in subject && use !== undefined)
     throw new TypeError('a target file takes no use(); change it with claims(), variables() or scale()');
@@ -84,7 +84,7 @@ function withOwn({ target: plain, nodes }: Subject, own: Hosted): Subject {
     ...extend(plain, [own]),
     parse: (source, { file }) => {
       const read = readScenarioFile(file, target, nodes, source);
-      return scenarioOf(read, propertiesOf([defaultsOf(target), read]));
+      return toScenario(read, propertiesOf([defaultsOf(target), read]));
     },
   };
   return { target, nodes: nodes === null ? null : within(nodes, plain.nodesMin ?? 1) };

@@ -2,10 +2,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { SweepChoices, Swept } from '../api/types.ts';
-import { budgetOf } from '../core/history/properties.ts';
+import type { SweepOptions, SweepResult } from '../api/types.ts';
+import { findBudgetMs } from '../core/history/properties.ts';
 import { NotSteadyError } from '../core/lab.ts';
-import { checkersOf } from '../core/run/judgement.ts';
+import { listCheckers } from '../core/run/judgement.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from '../core/run/run-directory.ts';
 import type { StepFields } from '../core/search/variants.ts';
 import type { Target } from '../core/target.ts';
@@ -23,7 +23,7 @@ import type { Finding } from './sweep.ts';
 import { getTrialKey, SweepVariants } from './trials.ts';
 import type { Trial } from './trials.ts';
 
-export interface SweepOptions extends PlayerOptions, SweepChoices {
+export interface SweepCommandOptions extends PlayerOptions, SweepOptions {
   readonly seed: number;
   /** the directory for scenarios and tests; null: it writes none */
   readonly out: string | null;
@@ -46,7 +46,7 @@ const EXCEPT = {
 };
 
 /** Also returns after an interruption. @throws UsageError, BadFileError, BackendUnavailableError */
-export async function sweep(target: Target, options: SweepOptions): Promise<Swept> {
+export async function sweep(target: Target, options: SweepCommandOptions): Promise<SweepResult> {
   const { nodes, signal, progress, resume, only, shard: { index, count } = { index: 1, count: 1 } } = options;
   const { name } = target;
   const earlier = resume === undefined ? null : readState(resume, name);
@@ -56,7 +56,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
   const budgetMs =
     options.duration === undefined ? Infinity : Number(options.duration) || Duration.parse(options.duration);
   const emptyScenario = createEmptyScenario(target, frameOf(target, options, 0), { file: 'sweep', nodes });
-  const categories = new CheckerCategories(checkersOf(target, emptyScenario));
+  const categories = new CheckerCategories(listCheckers(target, emptyScenario));
   const directory = resume ?? makeRunDirectory(options.resultsIn, `sweep-${newRunId()}`);
   const player = new Player(target, { ...options, categories, resultsIn: directory });
   const startedAt = performance.now();
@@ -71,7 +71,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
     findings: [],
     notes: [],
   };
-  const latencyMs = budgetOf(emptyScenario.claims, 'latency') ?? 0;
+  const latencyMs = findBudgetMs(emptyScenario.claims, 'latency') ?? 0;
   const stepsOf = (trials: readonly Trial[]): readonly StepFields[] =>
     trials.map((trial) =>
       variants.toStep(trial, state.slowestMs > RECURS_MS ? state.slowestMs : 0, latencyMs),
@@ -113,7 +113,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
   } finally {
     leftovers = await player.close();
   }
-  const builder = target.builderOf?.(nodes, 'containers') ?? null;
+  const builder = target.formatBuilder?.(nodes, 'containers') ?? null;
   const handBack = (finding: Finding): readonly string[] => {
     const steps = collapsed(stepsOf(finding.steps));
     const script = { ...finding, steps, words: variants.describeTrials(finding.steps) };
@@ -175,7 +175,7 @@ export async function sweep(target: Target, options: SweepOptions): Promise<Swep
 /** The claims of a sweep's runs. @param slowestMs of a call; null: not known yet */
 export function frameOf(
   target: Target,
-  { nodes, frame = {} }: Pick<SweepOptions, 'nodes' | 'frame'>,
+  { nodes, frame = {} }: Pick<SweepCommandOptions, 'nodes' | 'frame'>,
   slowestMs: number | null,
 ): Frame {
   const { claims } = createEmptyScenario(target, frame, { file: 'sweep', nodes });
@@ -183,7 +183,7 @@ export function frameOf(
   if (slowestMs === null) return { ...frame, except };
   const stated = [...(target.stated ?? []), ...Object.keys(frame.claims ?? {})];
   const limit = (claim: string, guessMs: number): string => {
-    const claimedMs = stated.includes(claim) ? budgetOf(claims, claim) : null;
+    const claimedMs = stated.includes(claim) ? findBudgetMs(claims, claim) : null;
     return `${Math.ceil(Math.min(LIMIT_MS_MAX, (claimedMs ?? guessMs) + 3 * slowestMs) / 1_000)}s`;
   };
   const own = { recovery: limit('recovery', RECOVERY_MS), 'calls-end': limit('calls-end', CALL_MS) };

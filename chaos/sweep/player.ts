@@ -1,12 +1,12 @@
 /** Plays the runs of a sweep on one project, which it restarts only after a failure. */
 import path from 'node:path';
-import { Calls } from '../core/history/call.ts';
-import { FAULT, LAB } from '../core/history/events.ts';
+import { CallTracker } from '../core/history/call.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import { NotSteadyError } from '../core/lab.ts';
-import type { Lab } from '../core/lab.ts';
+import type { RunContext } from '../core/lab.ts';
 import type { ConditionOf } from '../core/link.ts';
 import { play } from '../core/nemesis/play.ts';
-import type { Step } from '../core/nemesis/schedule.ts';
+import type { ScheduledStep } from '../core/nemesis/schedule.ts';
 import { kindOf } from '../core/run/diagnosis.ts';
 import type { Results, Run } from '../core/run/results.ts';
 import { FILES } from '../core/run/run-directory.ts';
@@ -119,8 +119,8 @@ export class Player {
       let [hasDeath, saidAt] = [false, 0];
       const untilEnded = watchCalls(nemesis.lab, Duration.parse(frame.claims?.['calls-end']));
       nemesis.lab.history.listen((op) => {
-        hasDeath ||= LAB.died.is(op) && op.value.isExcused !== true;
-        if (FAULT.is(op) && op.value.phase === 'unproven') outcomes[op.value.id] = 'not reached';
+        hasDeath ||= LAB_EVENTS.died.is(op) && op.value.isExcused !== true;
+        if (FAULT_EVENT.is(op) && op.value.phase === 'unproven') outcomes[op.value.id] = 'not reached';
       });
       for (const step of planned) {
         if (hasDeath || hasHung || (step.id > 0 && !goesOn())) break;
@@ -170,7 +170,7 @@ export class Player {
     steps: readonly StepFields[],
     frame: Frame,
     seed: number,
-    act: (nemesis: Parameters<typeof play>[0], planned: readonly Step[]) => Promise<void>,
+    act: (nemesis: Parameters<typeof play>[0], planned: readonly ScheduledStep[]) => Promise<void>,
   ): Promise<Run> {
     const [target, { nodes, signal, progress }] = [this.#target, this.#options];
     const fields = toScenarioFields('sweep', { steps, words: 'the trials of a sweep', seed }, frame);
@@ -207,10 +207,10 @@ function isDecided({ checks, aborts, verdict }: Results): boolean {
  * successful one has overtaken, and says whether they have ended in time
  */
 export function watchCalls(
-  { history, signal }: Pick<Lab, 'history' | 'signal'>,
+  { history, signal }: Pick<RunContext, 'history' | 'signal'>,
   limitMs: number,
 ): () => Promise<boolean> {
-  const calls = new Calls();
+  const calls = new CallTracker();
   let lastOkAt = 0;
   history.listen((op) => {
     const call = calls.add(op);
@@ -226,7 +226,7 @@ export function watchCalls(
 
 /** Notes all requests until each kind of call has been made in full. @returns what it saw of the calls */
 async function listen(
-  { cluster, history, secrets, signal }: Lab,
+  { cluster, history, secrets, signal }: RunContext,
   heard: Heard[],
   isFresh: boolean,
 ): Promise<{ slowestMs: number; isCustomOnly: boolean }> {
@@ -241,7 +241,7 @@ async function listen(
   });
   const fault = cluster.network?.link?.({ kind: 'link', means: 'recording' }, conditionOf);
   await fault?.inject();
-  const [calls, begun, ended] = [new Calls(), new Set<string>(), new Set<string>()];
+  const [calls, begun, ended] = [new CallTracker(), new Set<string>(), new Set<string>()];
   const [startedAt, seen] = [history.now(), { slowestMs: 0, isCustomOnly: true }];
   history.listen((op) => {
     const call = calls.add(op);

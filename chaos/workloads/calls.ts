@@ -1,15 +1,15 @@
 /** Claims about the calls of any workload: they end, outlive a graceful stop, are fast, and mostly succeed. */
 import { z } from 'zod';
-import { judged, sometimes } from '../core/checker.ts';
+import { createFinding, requireCoverage } from '../core/checker.ts';
 import type { Checker, Finding, Violation } from '../core/checker.ts';
-import { Calls } from '../core/history/call.ts';
+import { CallTracker } from '../core/history/call.ts';
 import type { Call } from '../core/history/call.ts';
-import { FAULT, LAB } from '../core/history/events.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import type { Op } from '../core/history/op.ts';
-import { budgetOf } from '../core/history/properties.ts';
+import { findBudgetMs } from '../core/history/properties.ts';
 import { Budget } from '../core/util/files.ts';
 import { quantile } from '../core/util/quantile.ts';
-import type { Workload } from '../core/workload.ts';
+import type { TargetWorkload } from '../core/workload.ts';
 import { operationOf } from './adapter/adapter-lines.ts';
 import { isCustom } from './custom/history.ts';
 
@@ -42,7 +42,7 @@ const CLAIMS = {
 } as const;
 
 /** It has no clients. It judges the calls of an adapter, of a steady probe and of a user's workloads. */
-export const callClaims: Workload = {
+export const callClaims: TargetWorkload = {
   name: 'calls',
   claims: Object.fromEntries(Object.entries(CLAIMS).map(([name, [schema]]) => [name, schema])),
   checkers: (claims) =>
@@ -57,7 +57,7 @@ export const callClaims: Workload = {
           const hasCalls = () => [seen.calls.length > 0, 'no call was made'] as const;
           return {
             add: () => undefined,
-            verdict: () => sometimes(check(seen, budgetOf(claims, name) ?? 0), hasCalls()),
+            verdict: () => requireCoverage(check(seen, findBudgetMs(claims, name) ?? 0), hasCalls()),
           };
         },
       })),
@@ -68,7 +68,7 @@ export const callClaims: Workload = {
 class Seen {
   readonly calls: Call[] = [];
   readonly faults = new Map<number, { readonly kind: string; readonly from: number; to: number }>();
-  readonly #pairing = new Calls();
+  readonly #pairing = new CallTracker();
   #isSteady = false;
 
   add(op: Op): void {
@@ -77,8 +77,8 @@ class Seen {
     // A swap that sees another value has done its work.
     if (this.#isSteady && call !== null && (isCustom(call) || operation !== null))
       this.calls.push({ ...call, output: null, ...(operation?.isMismatch && { outcome: 'ok' }) });
-    if (LAB.mark.is(op) && op.value === 'steady') this.#isSteady = true;
-    if (!FAULT.is(op)) return;
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#isSteady = true;
+    if (!FAULT_EVENT.is(op)) return;
     const { id, phase, spec } = op.value;
     if (phase === 'begun') this.faults.set(id, { kind: spec.kind, from: op.time, to: Infinity });
     if (phase === 'lifted') Object.assign(this.faults.get(id) ?? {}, { to: op.time });
@@ -91,7 +91,7 @@ function callsEnd({ calls, faults }: Seen, limitMs: number): Finding {
     const ms = call.endedAt - Math.max(call.invokedAt, ...healedAt);
     return ms > limitMs ? violation(call, `was still open after ${Math.round(ms)} ms without a fault`) : [];
   });
-  return judged(violations, `${calls.length} calls`);
+  return createFinding(violations, `${calls.length} calls`);
 }
 
 function gracefulStop({ calls, faults }: Seen): Finding {
@@ -104,8 +104,8 @@ function gracefulStop({ calls, faults }: Seen): Finding {
       others.every(({ from, to }) => from > endedAt || to < invokedAt),
   );
   const failed = open.filter(({ outcome }) => outcome !== 'ok');
-  return sometimes(
-    judged(
+  return requireCoverage(
+    createFinding(
       failed.map((call) => violation(call, `began before the stop, and failed: ${call.error}`)),
       `${open.length} calls were open at a stop`,
     ),
@@ -116,13 +116,13 @@ function gracefulStop({ calls, faults }: Seen): Finding {
 function latency({ calls }: Seen, limitMs: number): Finding {
   const slow = calls.filter((call) => msOf(call) > limitMs).toSorted((a, b) => msOf(b) - msOf(a));
   const violations = slow.map((call) => violation(call, `took ${msOf(call)} ms`));
-  return judged(violations, `${calls.length} calls, limit ${limitMs} ms`);
+  return createFinding(violations, `${calls.length} calls, limit ${limitMs} ms`);
 }
 
 function p99(seen: Seen, limitMs: number): Finding {
   const ms = seen.calls.length === 0 ? 0 : quantile(seen.calls.map(msOf), 0.99);
   const detail = `p99 of ${seen.calls.length} calls: ${ms} ms, limit ${limitMs} ms`;
-  return { ...(ms > limitMs ? latency(seen, limitMs) : judged([], '')), detail };
+  return { ...(ms > limitMs ? latency(seen, limitMs) : createFinding([], '')), detail };
 }
 
 /** Its counterexamples are the kinds of error, the most frequent first. */
@@ -135,7 +135,7 @@ function errorRate({ calls }: Seen, limit: number): Finding {
       all.slice(0, 1).map((call) => violation(call, `failed ${all.length} times: ${call.error}`)),
     );
   const detail = `${failed.length} of ${calls.length} calls failed, limit ${Number((100 * limit).toFixed(6))} %`;
-  return { ...judged(failed.length > limit * calls.length ? violations : [], ''), detail };
+  return { ...createFinding(failed.length > limit * calls.length ? violations : [], ''), detail };
 }
 
 function msOf({ invokedAt, endedAt }: Call): number {

@@ -1,5 +1,5 @@
 /** Reads a session's history as it is written, and tells the page what the payers experience and the checkers find. */
-import { Calls, CheckerSet, type Lab, type Op } from 'aethel-chaos/plugin';
+import { CallTracker, CheckerSet, type RunContext, type Op } from 'aethel-chaos/plugin';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
 import { layoutOf, type LedgerLayout, sidesOf } from '../../gate/ledger/layout.ts';
 import { partsOf, type Payment, paymentOf } from '../../gate/ledger/ops.ts';
@@ -21,9 +21,9 @@ interface Flow {
 }
 
 export class Books {
-  readonly #lab: Lab;
+  readonly #lab: RunContext;
   readonly #apply: (event: RoomEvent) => void;
-  readonly #calls = new Calls();
+  readonly #calls = new CallTracker();
   readonly #pauses = new Pauses();
   readonly #checkers: CheckerSet;
   readonly #witnesses: LedgerLayout['witnesses'];
@@ -34,7 +34,7 @@ export class Books {
   readonly #longestMs: Map<string, number>;
   #checks = { at: -Infinity, views: [] as readonly CheckView[] };
 
-  constructor(lab: Lab, longestMs: Map<string, number>, apply: (event: RoomEvent) => void) {
+  constructor(lab: RunContext, longestMs: Map<string, number>, apply: (event: RoomEvent) => void) {
     [this.#lab, this.#longestMs, this.#apply] = [lab, longestMs, apply];
     const nodes = lab.cluster.nodes.map(({ name }) => name);
     this.#checkers = new CheckerSet(LEDGER_CHECKERS, nodes);

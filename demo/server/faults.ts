@@ -2,7 +2,7 @@
  * Passes the control room's commands to the lab's nemesis, and shows the results on the page. It passes one at a time,
  * in the order of the requests, so that two faults never change one link at the same time.
  */
-import { coversPort, evidenceOf, isCut, split } from 'aethel-chaos/plugin';
+import { coversPort, createEvidence, isCut, splitNodes } from 'aethel-chaos/plugin';
 import type { ClusterNode, Evidence, FaultSpec } from 'aethel-chaos/plugin';
 import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { Serial } from '../../chaos/core/util/serial.ts';
@@ -140,7 +140,7 @@ export class Faults {
     if (target === undefined) throw new RoomRefusal(`${name} does not run.`, `${name} não está em execução.`);
     await payers.stop(target, 'killed');
     const evidence = async (): Promise<Evidence> =>
-      evidenceOf([{ claim: 'it does not answer', holds: (await target.report()) === null }], {
+      createEvidence([{ claim: 'it does not answer', holds: (await target.report()) === null }], {
         count: 0,
         bytes: 0,
       });
@@ -230,5 +230,5 @@ function partition(
   groups: readonly (readonly string[])[],
   lungs: CutLung,
 ): FaultSpec {
-  return { kind: 'partition', grudges: split(names, groups), ...onLungs(lungs), how: 'drop' };
+  return { kind: 'partition', grudges: splitNodes(names, groups), ...onLungs(lungs), how: 'drop' };
 }

@@ -2,7 +2,7 @@
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import type { BooksView, RoomEvent, RoomView, TourStepName } from '../room/model.ts';
 import { emptyRoom, faultsInForce } from '../room/reduce.ts';
-import { FAULT } from '../../chaos/core/history/events.ts';
+import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import { History } from '../../chaos/core/history/history.ts';
 import { Nemesis } from '../../chaos/core/nemesis/nemesis.ts';
 import { standaloneLab } from '../../chaos/core/standalone-lab.ts';
@@ -169,7 +169,7 @@ function standIns() {
   } as unknown as RealCluster;
   const history = new History(null);
   const phases: string[] = [];
-  history.listen((op) => FAULT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
+  history.listen((op) => FAULT_EVENT.is(op) && phases.push(`${op.value.id} ${op.value.phase}`));
   const lab = standaloneLab(cluster, history);
   const payers = {
     gateways: [],

@@ -3,7 +3,7 @@
  * event goes through `apply`, so the room and its pages build their views from the same events.
  */
 import assert from 'node:assert/strict';
-import { type Lab } from 'aethel-chaos/plugin';
+import { type RunContext } from 'aethel-chaos/plugin';
 import { errorMessage } from '../../chaos/core/util/error-message.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { LatticeNode } from '../../gate/cluster/cluster.ts';
@@ -184,7 +184,7 @@ export class Room {
       this.#showBooks();
       this.#opened.resolve();
     };
-    const opening = (lab: Lab): unknown => (books = new Books(lab, longestMs, this.apply));
+    const opening = (lab: RunContext): unknown => (books = new Books(lab, longestMs, this.apply));
     return this.#sessions.run({ opening, opened }, signal, this.#options.sessions);
   }
 

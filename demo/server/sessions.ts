@@ -6,8 +6,15 @@ import { randomInt } from 'node:crypto';
 import { accessSync, constants, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { checkersOf, KEY_FILE, Nemesis, performPack, runAndReport, scheduled } from 'aethel-chaos/plugin';
-import type { Clients, Death, Lab, Run, Target } from 'aethel-chaos/plugin';
+import {
+  listCheckers,
+  KEY_FILE,
+  Nemesis,
+  performPack,
+  runAndReport,
+  defineScenario,
+} from 'aethel-chaos/plugin';
+import type { WorkloadClients, Death, RunContext, Run, Target } from 'aethel-chaos/plugin';
 import type { RealCluster } from '../../gate/cluster/open.ts';
 import { sampleCpu } from '../../gate/cpu-sampler.ts';
 import { LEDGER_CHECKERS } from '../../gate/ledger/checkers.ts';
@@ -29,7 +36,7 @@ export interface Closed {
 
 export interface SessionListeners {
   /** Its ledger has not started yet. */
-  readonly opening: (lab: Lab) => void;
+  readonly opening: (lab: RunContext) => void;
   readonly opened: (session: Session) => void;
 }
 
@@ -37,12 +44,12 @@ export interface SessionListeners {
 export const NEMESIS_OPTIONS = { probes: false, proofLimitMs: 0, survivesFailures: true };
 
 const CLAIMS = { ledger: true } as const;
-const SCENARIO = scheduled({
+const SCENARIO = defineScenario({
   name: 'control-room',
   says: "visitors of the control room inject faults, under the ledger's payers",
   claims: CLAIMS,
   exceptions: Object.fromEntries(
-    checkersOf(LATTICE, { claims: CLAIMS, exceptions: {} })
+    listCheckers(LATTICE, { claims: CLAIMS, exceptions: {} })
       .filter((one) => !LEDGER_CHECKERS.includes(one) && !['limits', 'stays-up'].includes(one.name))
       .map(({ name }) => [name, "the control room has only the ledger's clients"]),
   ),
@@ -86,7 +93,7 @@ export class Sessions {
     const cluster = this.#cluster;
     const ended = new AbortController();
     let [payers, genesis]: [Payers | undefined, string] = [undefined, ''];
-    const open = (lab: Lab): Clients => {
+    const open = (lab: RunContext): WorkloadClients => {
       const stopSampling = sampleCpu(lab, cluster, () => payers?.ledger.processes ?? []);
       listeners.opening(lab);
       return {

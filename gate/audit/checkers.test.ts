@@ -1,7 +1,7 @@
 import { faultFacts } from '../../test/support/lab/fault-facts.ts';
 import { judge } from '../../test/support/lab/judge.ts';
 import { starved } from '../../test/support/lab/story.ts';
-import { FAULT, LAB } from '../../chaos/core/history/events.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../../chaos/core/history/events.ts';
 import { OBSERVED } from '../observations.ts';
 import {
   healthRecovers,
@@ -13,7 +13,7 @@ import {
 } from './checkers.ts';
 
 const END = 40_000;
-const RECOVERED = { ...LAB.mark.op('recovered'), time: 1_000 };
+const RECOVERED = { ...LAB_EVENTS.mark.op('recovered'), time: 1_000 };
 const STARVED = starved(0, END);
 
 describe.each([linksRecover, writesRecover, healthRecovers, poolsRecover])('$name', (checker) => {
@@ -48,7 +48,7 @@ describe.each([
   { checker: revokedStaysOut, kind: 'revocation' },
   { checker: removedKeysStayOut, kind: 'new-key' },
 ])('$checker.name', ({ checker, kind }) => {
-  const fault = { ...FAULT.op({ id: 0, phase: 'begun', ...faultFacts({ kind }) }), time: 0 };
+  const fault = { ...FAULT_EVENT.op({ id: 0, phase: 'begun', ...faultFacts({ kind }) }), time: 0 };
   const createProbe = (found: string) => ({
     ...OBSERVED.probe.op({ check: checker.name, what: 'a request', wanted: ['403'], found }, 'b'),
     time: END,

@@ -1,6 +1,12 @@
 /** The checkers of the audit after every recovery. Each part has its own, which names the broken promise. */
-import { FAULT, judged, LAB, sometimes, unknown } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Finding, Op, OpOf } from 'aethel-chaos/plugin';
+import {
+  FAULT_EVENT,
+  createFinding,
+  LAB_EVENTS,
+  requireCoverage,
+  createUnknownFinding,
+} from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, InferOp } from 'aethel-chaos/plugin';
 import { probed } from '../lungs/checkers/probed.ts';
 import { OBSERVED } from '../observations.ts';
 import type { PromiseId } from '../promises.ts';
@@ -59,10 +65,10 @@ function createLivenessChecker(options: LivenessOptions): Checker {
 }
 
 /** Demands an audit without problems for each recovery. On a starved machine, a problem leaves the verdict open. */
-class LivenessChecking implements Checking {
+class LivenessChecking implements CheckerState {
   readonly #options: LivenessOptions;
   readonly #clock = new UnstarvedClock();
-  readonly #audits: OpOf<typeof OBSERVED.audit>[] = [];
+  readonly #audits: InferOp<typeof OBSERVED.audit>[] = [];
   #recoveryCount = 0;
   #isSupported = true;
 
@@ -72,8 +78,8 @@ class LivenessChecking implements Checking {
 
   add(op: Op): void {
     this.#clock.add(op);
-    if (LAB.run.is(op)) this.#isSupported = this.#options.supports?.(op.value.backend) ?? true;
-    if (LAB.mark.is(op) && op.value === 'recovered') this.#recoveryCount += 1;
+    if (LAB_EVENTS.run.is(op)) this.#isSupported = this.#options.supports?.(op.value.backend) ?? true;
+    if (LAB_EVENTS.mark.is(op) && op.value === 'recovered') this.#recoveryCount += 1;
     if (OBSERVED.audit.is(op) && op.value.check === this.#options.name) this.#audits.push(op);
   }
 
@@ -88,14 +94,14 @@ class LivenessChecking implements Checking {
       .flatMap(({ time, value }) =>
         value.problems.map(({ node, what }) => ({ what: `${node} ${what}`, at: time, node })),
       );
-    if (failed.length > 0 && violations.length === 0) return unknown(TOO_STARVED);
+    if (failed.length > 0 && violations.length === 0) return createUnknownFinding(TOO_STARVED);
 
     const auditCount = this.#audits.length;
     const longestMs = Math.round(Math.max(0, ...this.#audits.map(({ time, value }) => time - value.from)));
-    return sometimes(judged(violations, `${auditCount} audits, the longest took ${longestMs} ms`), [
-      auditCount >= this.#recoveryCount,
-      `${this.#recoveryCount} recoveries had only ${auditCount} audits`,
-    ]);
+    return requireCoverage(
+      createFinding(violations, `${auditCount} audits, the longest took ${longestMs} ms`),
+      [auditCount >= this.#recoveryCount, `${this.#recoveryCount} recoveries had only ${auditCount} audits`],
+    );
   }
 }
 
@@ -108,7 +114,7 @@ function restrictToRunsWith(faultKind: string, checker: Checker): Checker {
       let hasFault = false;
       return {
         add: (op) => {
-          hasFault ||= FAULT.is(op) && op.value.spec.kind === faultKind;
+          hasFault ||= FAULT_EVENT.is(op) && op.value.spec.kind === faultKind;
           checking.add(op);
         },
         applies: () => hasFault,

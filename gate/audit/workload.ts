@@ -3,7 +3,7 @@
  * write on all nodes. The audit verifies what that does not show: the spare lung, `w=all`, local health and connection
  * pools, and that all revoked members and removed keys of the run are still refused.
  */
-import type { Checker, Workload } from 'aethel-chaos/plugin';
+import type { Checker, TargetWorkload } from 'aethel-chaos/plugin';
 import { contextOf } from '../context.ts';
 import type { Context } from '../context.ts';
 import { OBSERVED } from '../observations.ts';
@@ -29,7 +29,7 @@ import {
 import { RevokedPusher } from './revoked-pusher.ts';
 import { auditWrites } from './writes.ts';
 
-export const auditWorkload: Workload = {
+export const auditWorkload: TargetWorkload = {
   name: 'audit',
   // Scenario files of version 2.0 may have this claim. It changes nothing, because its checker always runs.
   claims: { [revokedStaysOut.name]: Claim },

@@ -1,6 +1,6 @@
 /** Single requests that a fault sends to a node, each over its own connection. */
 import http from 'node:http';
-import type { Answer } from 'aethel-chaos/plugin';
+import type { PortReaction } from 'aethel-chaos/plugin';
 import { LatticeClient } from './client.ts';
 import { TRIAL_KEYS } from './trial-keys.ts';
 
@@ -24,14 +24,14 @@ interface Asked {
 }
 
 /** A node that starts on a busy machine answers after seconds. */
-export const START_RESPONSE_LIMIT_MS = 20_000;
+export const START_ANSWER_LIMIT_MS = 20_000;
 
 /** @returns whether the node at this address answers `/health` */
 export async function answers(url: string): Promise<boolean> {
   return (await ask(url, RESPONSE_LIMIT_MS)) === 'answered';
 }
 
-export async function ask(url: string, limitMs: number): Promise<Answer> {
+export async function ask(url: string, limitMs: number): Promise<PortReaction> {
   return new Promise((resolve) => {
     let connected = false;
     // A node with TLS answers `/health` without it too.

@@ -2,7 +2,7 @@
  * Opens the lattice in any backend. A backend's code is loaded only when it is used: testcontainers alone takes half a
  * second.
  */
-import { injectorOf } from 'aethel-chaos/plugin';
+import { createInjector } from 'aethel-chaos/plugin';
 import type { Backend, Injector, LabBackend } from 'aethel-chaos/plugin';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import type { LatticeCluster, LatticeNode, LatticeOptions } from './cluster.ts';
@@ -45,5 +45,5 @@ export async function openCluster(backend: LabBackend, given: OpenOptions): Prom
 
 /** Adds the injector of the lattice's faults to the cluster, in place, for callers that run no scenario. */
 export function withFaults<C extends LatticeCluster>(cluster: C): C & Injector {
-  return Object.assign(cluster, injectorOf(LATTICE_FAULTS, cluster));
+  return Object.assign(cluster, createInjector(LATTICE_FAULTS, cluster));
 }

@@ -3,8 +3,8 @@
  * `restore-backup` later replaces the store with that backup. The built-in `restore` copies files instead, which the
  * node cannot notice.
  */
-import { killFault, onEach, onTopOf, StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
+import { killFault, createFaultPerNode, extendFault, StepFault } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
@@ -24,7 +24,7 @@ export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
     proof: 'The command has verified the backup.',
   },
   whyNot: whyNotOwn,
-  make: (spec, cluster) => onEach<OwnNode>(spec.nodes, cluster.nodes, createBackupStep),
+  make: (spec, cluster) => createFaultPerNode<OwnNode>(spec.nodes, cluster.nodes, createBackupStep),
 };
 
 export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
@@ -39,8 +39,8 @@ export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
   },
   whyNot: whyNotOwn,
   make: (spec, cluster) =>
-    onEach<OwnNode>(spec.nodes, cluster.nodes, (node) =>
-      onTopOf(killFault.make({ kind: killFault.name, nodes: [node.name] }, cluster), {
+    createFaultPerNode<OwnNode>(spec.nodes, cluster.nodes, (node) =>
+      extendFault(killFault.make({ kind: killFault.name, nodes: [node.name] }, cluster), {
         name: 'restore-backup',
         means: 'aethel restore --replace goes back to the last backup',
         change: () => restoreStore(node),
@@ -49,7 +49,7 @@ export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
 };
 
 function createBackupStep(node: OwnNode): StepFault {
-  const checks: Check[] = [];
+  const checks: EvidenceCheck[] = [];
   return new StepFault({
     name: 'save-backup',
     means: `aethel backup at ${node.name}`,
@@ -63,7 +63,7 @@ function createBackupStep(node: OwnNode): StepFault {
   });
 }
 
-async function restoreStore(node: OwnNode): Promise<readonly Check[]> {
+async function restoreStore(node: OwnNode): Promise<readonly EvidenceCheck[]> {
   const before = await node.onState(STORE_CHECKSUM);
   await node.runCommand(['restore', getBackupPath(node), '--replace']);
   const after = await node.onState(STORE_CHECKSUM);

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { FaultError, nodesSchema, NodeStartError, StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
 import { FAILPOINT_LOG, FAILPOINTS, FAILPOINTS_FILE } from '../../node/protocol/failpoints.ts';
 import type { Failpoint } from '../../node/protocol/failpoints.ts';
 import { waitForAll } from '../util/errors.ts';
@@ -23,7 +23,7 @@ const fields = {
   nodes: nodesSchema,
   points: z.array(z.enum(POINTS)).min(1).optional().describe('the failpoints to visit; default: all'),
 };
-type Spec = SpecOf<typeof fields>;
+type Spec = InferSpec<typeof fields>;
 
 export const failpoint: FaultKind<Spec, OwnCluster> = {
   name: 'failpoint',
@@ -126,7 +126,7 @@ class Visit {
     }, VISIT);
   }
 
-  async checks(): Promise<readonly Check[]> {
+  async checks(): Promise<readonly EvidenceCheck[]> {
     const crashes = (await this.#lines(FAILPOINT_LOG.fires)).filter((line) => line.includes('crash:'));
     return this.points.map((point, i) => ({
       claim: `${this.node.name} crashed at ${point}, and started again`,

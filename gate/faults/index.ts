@@ -1,5 +1,5 @@
 /** The kinds of fault of the lattice: the built-in ones, and its own. */
-import { BUILT_IN_FAULTS, findFaultsNeeding, namedBy } from 'aethel-chaos/plugin';
+import { BUILT_IN_FAULTS, findFaultsNeeding, getNamedNodes } from 'aethel-chaos/plugin';
 import type { FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import type { LatticePreparation } from '../cluster/cluster.ts';
 import { lungsOf } from '../cluster/lungs.ts';
@@ -35,7 +35,7 @@ export const LATTICE_FAULTS: readonly FaultKind[] = [
 export function latticePreparationFor(specs: readonly FaultSpec[]): LatticePreparation {
   const origins = specs.map((spec) => (spec.kind === upgrade.name ? spec['from'] : undefined));
   const diskFaults = findFaultsNeeding('disk', LATTICE_FAULTS, specs);
-  const nodesMin = Math.min(...diskFaults.map((spec) => namedBy(spec).length));
+  const nodesMin = Math.min(...diskFaults.map((spec) => getNamedNodes(spec).length));
   return {
     clocks: findFaultsNeeding('clock', LATTICE_FAULTS, specs).length > 0,
     ...(diskFaults.length > 0 && { disks: { nodesMin } }),

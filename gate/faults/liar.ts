@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
 import { LIE_NAMES } from '../../sim/lies/table.ts';
 import { poll } from '../util/poll.ts';
 import type { LatticeNode } from '../cluster/cluster.ts';
@@ -20,7 +20,7 @@ const FIRST_LIE = { everyMs: 100, budgetMs: 20_000 };
 /** Extra time for the remaining lies: the liar keeps to a lie until it has been able to send it. */
 const LAST_LIE = { everyMs: 500, budgetMs: 20_000 };
 
-export const liar: FaultKind<SpecOf<typeof fields>, OwnCluster> = {
+export const liar: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
   name: 'liar',
   label: 'lying member',
   fields,
@@ -35,7 +35,7 @@ export const liar: FaultKind<SpecOf<typeof fields>, OwnCluster> = {
   make: lying,
 };
 
-function lying({ lies, eachMs }: SpecOf<typeof fields>, cluster: OwnCluster): StepFault {
+function lying({ lies, eachMs }: InferSpec<typeof fields>, cluster: OwnCluster): StepFault {
   let member: LatticeNode | null = null;
   const env = { AETHEL_LIES: lies.join(), AETHEL_LIE_MS: String(eachMs) };
   // A lie that falsifies only answers is not missing if nobody asked. But it does not count as sent.
@@ -46,7 +46,7 @@ function lying({ lies, eachMs }: SpecOf<typeof fields>, cluster: OwnCluster): St
       missing: lies.filter((lie) => !said.includes(` the lie ${lie}\n`)),
     };
   };
-  const told = async (): Promise<readonly Check[]> => {
+  const told = async (): Promise<readonly EvidenceCheck[]> => {
     await poll(async () => ((await readLog()).missing.length === 0 ? true : null), LAST_LIE);
     const { sent, missing } = await readLog();
     const isProven = missing.length === 0 && sent.length > 0;

@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import { poll } from '../util/poll.ts';
 import { readClusterKeys } from '../cluster/cluster-keys.ts';
 import { sendHandshake } from '../cluster/http-lung-client.ts';
@@ -39,7 +39,7 @@ function createKeyChange(cluster: OwnCluster): StepFault {
   let mayRemoveAt = 0;
 
   /** A node that is down or frozen reads the file when it runs again, and the audit then tries the old key there. */
-  const checkKeys = async (oldKeyStatus: number): Promise<readonly Check[]> => {
+  const checkKeys = async (oldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
     const keys = change;
     if (keys === null) return [{ claim: 'a new key was added', holds: false }];
     const running = cluster.nodes.filter(({ state }) => state === 'running');
@@ -53,8 +53,8 @@ function createKeyChange(cluster: OwnCluster): StepFault {
       })),
     );
   };
-  const waitForNodes = async (oldKeyStatus: number): Promise<readonly Check[]> => {
-    let checks: readonly Check[] = [];
+  const waitForNodes = async (oldKeyStatus: number): Promise<readonly EvidenceCheck[]> => {
+    let checks: readonly EvidenceCheck[] = [];
     await poll(async () => {
       checks = await checkKeys(oldKeyStatus);
       return checks.every(({ holds }) => holds) || null;

@@ -5,7 +5,7 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import net from 'node:net';
-import { NodeStartError, onEach, StepFault } from 'aethel-chaos/plugin';
+import { NodeStartError, createFaultPerNode, StepFault } from 'aethel-chaos/plugin';
 import type { ClusterNode, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { P2P_PORT } from '../cluster/ports.ts';
@@ -24,8 +24,10 @@ export const p2pPortTaken: FaultKind<NodesSpec, OwnCluster> = {
   whyNot: whyNotOwn,
   make: (spec, cluster) =>
     cluster.backend === 'containers'
-      ? onEach(spec.nodes, cluster.nodes, (node) => taken(node, inContainer(node)))
-      : onEach(spec.nodes, cluster.nodes, (node) => taken(node, inLab(node.endpoint('p2p').port))),
+      ? createFaultPerNode(spec.nodes, cluster.nodes, (node) => taken(node, inContainer(node)))
+      : createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
+          taken(node, inLab(node.endpoint('p2p').port)),
+        ),
 };
 
 interface Holder {

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { FaultError, StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, FaultKind, FaultSpec } from 'aethel-chaos/plugin';
 import { decodeRecord } from '../../node/protocol/state/record.ts';
 import { identityFromSeed } from '../../node/protocol/state/signature.ts';
 import { poll } from '../util/poll.ts';
@@ -44,7 +44,7 @@ export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
   },
   whyNot: whyNotOwn,
   make(_, cluster) {
-    const checks: Check[] = [];
+    const checks: EvidenceCheck[] = [];
     return new StepFault({
       name: 'extra-member',
       means: 'an extra member joins, and is killed',
@@ -106,7 +106,7 @@ export async function startRevokedMember(cluster: OwnCluster, revoked: RevokedMe
 }
 
 function createRevocation(cluster: OwnCluster): StepFault {
-  const checks: Check[] = [];
+  const checks: EvidenceCheck[] = [];
   return new StepFault({
     name: 'revocation',
     means: 'an extra member joins, is revoked while it is down, and runs again',
@@ -129,7 +129,7 @@ function createRevocation(cluster: OwnCluster): StepFault {
 }
 
 /** Lets a node join, and kills it. @param checks gets the evidence that the node was a member */
-async function addExtraMember(cluster: OwnCluster, checks: Check[]): Promise<RevokedMember> {
+async function addExtraMember(cluster: OwnCluster, checks: EvidenceCheck[]): Promise<RevokedMember> {
   extraMemberCount += 1;
   const node = await cluster.startDetached(`revoked${extraMemberCount}`);
   const seed = Buffer.from(await node.onState('base64 <identity.key'), 'base64');
@@ -145,7 +145,7 @@ async function addExtraMember(cluster: OwnCluster, checks: Check[]): Promise<Rev
 async function checkMembership(
   cluster: OwnCluster,
   { node, identity }: RevokedMember,
-): Promise<readonly Check[]> {
+): Promise<readonly EvidenceCheck[]> {
   const member = findRunningNode(cluster);
   const hasExchanged = (await replicates(cluster, node, member)) && (await replicates(cluster, member, node));
   const isLinked = await poll(async () => {

@@ -1,7 +1,7 @@
 /** Changes the number of nodes: new ones start, or the last ones stop. Lifting it restores the number. */
 import { z } from 'zod';
 import { NODES_MAX, StepFault } from 'aethel-chaos/plugin';
-import type { Check, FaultKind, SpecOf } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, FaultKind, InferSpec } from 'aethel-chaos/plugin';
 import { answers } from '../cluster/ask-node.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
@@ -10,7 +10,7 @@ const fields = {
   to: z.int().min(1).max(NODES_MAX).describe('the new number of nodes; the last ones start or stop'),
 };
 
-export const scale: FaultKind<SpecOf<typeof fields>, OwnCluster> = {
+export const scale: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
   name: 'scale',
   label: 'scaling',
   fields,
@@ -25,7 +25,7 @@ export const scale: FaultKind<SpecOf<typeof fields>, OwnCluster> = {
 function scaled(to: number, cluster: OwnCluster): StepFault {
   const from = cluster.nodes.length;
   const leaving = cluster.nodes.slice(to);
-  const counted = async (wanted: number): Promise<readonly Check[]> => {
+  const counted = async (wanted: number): Promise<readonly EvidenceCheck[]> => {
     const running = await Promise.all(
       cluster.nodes.map(async (node) => node.state === 'running' && (await answers(node.url))),
     );

@@ -7,7 +7,7 @@
  */
 import { z } from 'zod';
 import { nodesSchema, StepFault } from 'aethel-chaos/plugin';
-import type { Check, Cluster, FaultKind, SpecOf } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, Cluster, FaultKind, InferSpec } from 'aethel-chaos/plugin';
 import { answers } from '../cluster/ask-node.ts';
 import type { LatticeContainer } from '../cluster/containers/node.ts';
 import { NODE_IMAGE } from '../cluster/containers/image.ts';
@@ -23,7 +23,7 @@ const fields = {
 /** The image that the example upgrades to; test/faults/next-image.ts builds it. */
 export const NEXT_IMAGE = `${NODE_IMAGE}-next`;
 
-export const upgrade: FaultKind<SpecOf<typeof fields>, ContainerCluster> = {
+export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
   name: 'upgrade',
   fields,
   effect: 'restarted',
@@ -48,7 +48,7 @@ export const upgrade: FaultKind<SpecOf<typeof fields>, ContainerCluster> = {
 
 function changed(upgraded: readonly LatticeContainer[], image: string, goesBack: boolean): StepFault {
   const originals = new Map<LatticeContainer, string>();
-  const checks = (isBack: boolean): Promise<readonly Check[]> =>
+  const checks = (isBack: boolean): Promise<readonly EvidenceCheck[]> =>
     Promise.all(
       upgraded.map(async (node) => {
         const [from = '', now] = [originals.get(node), await node.image()];

@@ -1,9 +1,9 @@
 import { faultFacts } from '../../test/support/lab/fault-facts.ts';
 import { CheckerSet } from '../../chaos/core/checker.ts';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
-import { split } from '../../chaos/core/grudges.ts';
+import { splitNodes } from '../../chaos/core/grudges.ts';
 import { opsOf } from '../../chaos/core/history/call.ts';
-import { FAULT } from '../../chaos/core/history/events.ts';
+import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
 import type { Op } from '../../chaos/core/history/op.ts';
 import { LEDGER_CHECKERS } from './checkers.ts';
 import { layoutOf } from './layout.ts';
@@ -16,7 +16,7 @@ const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
 const EPOCH_MS = 1_800_000_000_000;
 const CUT = {
   kind: 'partition',
-  grudges: split(NODES, [NODES.slice(0, 2), NODES.slice(2)]),
+  grudges: splitNodes(NODES, [NODES.slice(0, 2), NODES.slice(2)]),
   how: 'drop',
 } as const;
 
@@ -151,7 +151,11 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
   it.each<[string, FaultSpec, readonly Op[]]>([
     ['the deaths of two witnesses', { kind: 'kill', nodes: ['node1', 'node2'] }, []],
     ['the deaths of both processes', CUT, killed('north-1', 'north-2')],
-    ['a cut around its only process', { ...CUT, grudges: split(NODES, [NODES.slice(1)]) }, killed('north-2')],
+    [
+      'a cut around its only process',
+      { ...CUT, grudges: splitNodes(NODES, [NODES.slice(1)]) },
+      killed('north-2'),
+    ],
   ])('is excused by %s', (_what, fault, extra) => {
     expect(verdicts({ paid, fault, extra })).toEqual([]);
   });
@@ -164,7 +168,7 @@ describe('a site that settles nothing from 2 s to 8 s', () => {
     (kind, expected) => {
       const facts = faultFacts({ kind, nodes: ['node2'] });
       const extra = (['begun', 'complete', 'lifting', 'lifted', 'gone'] as const).map((phase) => ({
-        ...FAULT.op({ id: 1, phase, ...facts }),
+        ...FAULT_EVENT.op({ id: 1, phase, ...facts }),
         time: 100,
       }));
       expect(verdicts({ paid, fault: { kind: 'kill', nodes: ['node1'] }, extra })).toEqual(expected);
@@ -208,7 +212,7 @@ function verdicts({
   }) as ['begun', number][];
   const lines: readonly Line[] = [
     { ...LEDGER.genesis.op({ issued, nodes: NODES, payEveryMs }), time: 0 },
-    ...phases.map(([phase, time]) => ({ ...FAULT.op({ id: 0, phase, ...faultFacts(fault) }), time })),
+    ...phases.map(([phase, time]) => ({ ...FAULT_EVENT.op({ id: 0, phase, ...faultFacts(fault) }), time })),
     ...paid,
     later(FIRST),
     later(FIRST, { amount: 2, outcome: 'id-reused', entry: undefined }),

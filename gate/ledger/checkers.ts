@@ -2,7 +2,7 @@
  * Judges the ledger by what its clients were told, by the balances that its processes report, and by the outcomes that
  * it has on record in the end. It shares no code with the ledger. The checkers give a verdict at any time.
  */
-import { judged, sometimes } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding } from 'aethel-chaos/plugin';
 import { paymentsGoOn } from './go-on.ts';
 import { partsOf } from './ops.ts';
@@ -54,8 +54,8 @@ function noOverdraft({ issued, ids, decided, negative, reports }: Payments): Fin
   const settled = decided.filter(({ outcome }) => outcome === 'settled').length;
   const rejected = decided.filter(({ outcome }) => outcome.includes('funds')).length;
   const detail = `${settled} settled and ${rejected} rejected transfers, ${reports.length} reports of balances`;
-  return sometimes(
-    judged(violations, detail, { settled, rejected, reports: reports.length }),
+  return requireCoverage(
+    createFinding(violations, detail, { settled, rejected, reports: reports.length }),
     [settled > 0 && reports.length > 0, 'no transfer was settled, or no balance was read'],
     [rejected > 0, 'no transfer was rejected for lack of funds'],
   );
@@ -76,8 +76,8 @@ function oneOutcome({ ids, contradictions, recorded, audit, counts }: Payments):
       });
   const { repeated, reused, archived } = counts;
   const detail = `${ids.size} ids, ${repeated} repeats, ${archived} of forgotten ids, ${reused} with other content`;
-  return sometimes(
-    judged(violations, detail, { ids: ids.size, repeated, reused, archived }),
+  return requireCoverage(
+    createFinding(violations, detail, { ids: ids.size, repeated, reused, archived }),
     [repeated > 0, 'no id was repeated'],
     [reused > 0, 'no id was sent with other content'],
   );
@@ -124,8 +124,8 @@ function moneyKept({
           inTheEnd(`${account} ends with ${balance}, but the settled transfers give ${wanted}`, process);
       }
   }
-  return sometimes(
-    judged(
+  return requireCoverage(
+    createFinding(
       violations,
       `${recorded.length} outcomes on record explain the last balances of ${finalReports.length} processes`,
     ),

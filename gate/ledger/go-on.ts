@@ -1,5 +1,5 @@
 /** The ledger's promise of liveness. When a site must pay follows from the faults in force. */
-import { judged, sometimes } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding, Violation } from 'aethel-chaos/plugin';
 import { Reachability } from '../reachability.ts';
 import { UnstarvedClock } from '../unstarved-clock.ts';
@@ -59,8 +59,8 @@ function judge(seen: Seen, clock: UnstarvedClock): Finding {
           });
       }
     }
-  return sometimes(
-    judged(violations, `${borne.size} failures left a site its quorum; longest pause: ${pauseMs} ms`, {
+  return requireCoverage(
+    createFinding(violations, `${borne.size} failures left a site its quorum; longest pause: ${pauseMs} ms`, {
       failures: borne.size,
       pauseMs,
     }),

@@ -5,7 +5,7 @@
  * A payment that was accepted in time may become final much later, because Paxos cannot drop a vote. The payer cannot
  * tell that from a late response, so such payments are counted as having been in doubt.
  */
-import { judged, sometimes } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Finding } from 'aethel-chaos/plugin';
 import { partsOf, type Payment } from './ops.ts';
 import { about, type Payments } from './payments.ts';
@@ -39,8 +39,8 @@ export function inTime({ ids }: Payments): Finding {
   const lateMaxMs = late.reduce((max, one) => Math.max(max, Math.round(one.receivedMs - one.deadlineMs)), 0);
   const doubt = `${late.length} were in doubt at their deadline and settled up to ${lateMaxMs} ms after it`;
   const detail = `${observations.length} outcomes, ${expired} of them expired${late.length > 0 ? `; ${doubt}` : ''}`;
-  const finding = judged(violations, detail, { expired, confirmedLate: late.length });
-  return sometimes(finding, [expired > 0, 'no payment came after its deadline']);
+  const finding = createFinding(violations, detail, { expired, confirmedLate: late.length });
+  return requireCoverage(finding, [expired > 0, 'no payment came after its deadline']);
 }
 
 function toObservation(first: Payment, payment: Payment): Observation {

@@ -1,6 +1,6 @@
 /** The operations of a history in which clients use the ledger. Amounts are centavos. */
 import { z } from 'zod';
-import { callType, eventType } from 'aethel-chaos/plugin';
+import { defineCall, defineEvent } from 'aethel-chaos/plugin';
 import type { Call, Op } from 'aethel-chaos/plugin';
 import { LongText, ShortText as name } from '../history-fields.ts';
 
@@ -37,14 +37,14 @@ const Answer = z.strictObject({
 export type Answer = z.infer<typeof Answer>;
 
 /** One payment with all its tries, until a process of its site gives a last answer. */
-export const PAY = callType('ledger.pay', { input: Request, output: Answer, failure: Answer });
+export const PAY = defineCall('ledger.pay', { input: Request, output: Answer, failure: Answer });
 
 export const Recorded = z.object({ ...transfer, outcome: name, sequence: z.number() });
 export type Recorded = z.infer<typeof Recorded>;
 
 export const LEDGER = {
   /** `nodes`: those of the layout */
-  genesis: eventType(
+  genesis: defineEvent(
     'ledger',
     'genesis',
     z.strictObject({
@@ -55,7 +55,7 @@ export const LEDGER = {
     }),
   ),
   /** What a process reports: each account's balance, and its smallest share. */
-  balances: eventType(
+  balances: defineEvent(
     'ledger',
     'balances',
     z.strictObject({
@@ -68,15 +68,15 @@ export const LEDGER = {
     }),
   ),
   /** The lab disables a process. `started`: the process runs normally again. */
-  process: eventType(
+  process: defineEvent(
     'ledger',
     'process',
     z.strictObject({ name, state: z.enum(['killed', 'frozen', 'wrong-clock', 'started']) }),
   ),
   /** A part of the outcomes in the exports and archives, at the end. */
-  recorded: eventType('ledger', 'recorded', list(Recorded)),
+  recorded: defineEvent('ledger', 'recorded', list(Recorded)),
   /** The ledger's own audit of them. `problem` null: it is sound */
-  audit: eventType('ledger', 'audit', z.strictObject({ problem: LongText.nullable() })),
+  audit: defineEvent('ledger', 'audit', z.strictObject({ problem: LongText.nullable() })),
 };
 
 /** The two values of a call in one. */

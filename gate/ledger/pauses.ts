@@ -1,5 +1,5 @@
 /** What payers feel of a failure: the times between two settlements of the steady payments at one site. */
-import { Calls, type Op } from 'aethel-chaos/plugin';
+import { CallTracker, type Op } from 'aethel-chaos/plugin';
 import { partsOf, paymentOf } from './ops.ts';
 
 export interface Pause {
@@ -8,7 +8,7 @@ export interface Pause {
 }
 
 export class Pauses {
-  readonly #calls = new Calls();
+  readonly #calls = new CallTracker();
   /** by site, on the history's clock */
   readonly #settledAt = new Map<string, number[]>();
 

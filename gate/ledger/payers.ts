@@ -3,8 +3,8 @@
  * while it does not answer. Cheats try to spend the same money at all sites and processes at once. Ids are repeated,
  * also with other content, and some come after their deadline.
  */
-import { FAULT, LAB, LimitExceededError } from 'aethel-chaos/plugin';
-import type { Lab, OpOf } from 'aethel-chaos/plugin';
+import { FAULT_EVENT, LAB_EVENTS, LimitExceededError } from 'aethel-chaos/plugin';
+import type { RunContext, InferOp } from 'aethel-chaos/plugin';
 import { getLogTail } from '../util/errors.ts';
 import { parseJsonOrText } from '../util/json.ts';
 import { pickOne, shuffle } from '../util/random.ts';
@@ -53,7 +53,7 @@ export class Payers {
   readonly gateways: readonly Gateway[];
   /** the latest of each process that answers */
   readonly reports = new Map<string, Report>();
-  readonly #lab: Lab;
+  readonly #lab: RunContext;
   readonly #loops: Loops;
   readonly #retries: Loops;
   readonly #clock = new UnstarvedClock();
@@ -61,7 +61,7 @@ export class Payers {
   #ids = 0;
   #isRead = false;
 
-  private constructor(lab: Lab, ledger: Ledger) {
+  private constructor(lab: RunContext, ledger: Ledger) {
     [this.#lab, this.ledger] = [lab, ledger];
     [this.#loops, this.#retries] = [new Loops(lab.time), new Loops(lab.time)];
     this.gateways = [...Map.groupBy(ledger.processes, ({ site }) => site).values()].map(
@@ -71,12 +71,12 @@ export class Payers {
     lab.history.listen((op) => {
       this.#clock.add(op);
       windows.add(op);
-      if (FAULT.is(op)) ledger.cut((a, b) => areApart(windows.all, a, b, Number.MAX_VALUE));
+      if (FAULT_EVENT.is(op)) ledger.cut((a, b) => areApart(windows.all, a, b, Number.MAX_VALUE));
     });
   }
 
   /** Resolves when every process has settled a payment. @throws NodeStartError, LimitExceededError */
-  static async start(lab: Lab, { program, slowdown = 1 }: PayersOptions = {}): Promise<Payers> {
+  static async start(lab: RunContext, { program, slowdown = 1 }: PayersOptions = {}): Promise<Payers> {
     const { history, signal } = lab;
     const cluster = lab.cluster as LatticeCluster;
     lab.progress('starting the ledger');
@@ -87,7 +87,7 @@ export class Payers {
       program,
       hasLowPriority: cluster.backend === 'containers',
       signal,
-      died: ({ node, ...death }) => history.add(LAB.died.op(death, node)),
+      died: ({ node, ...death }) => history.add(LAB_EVENTS.died.op(death, node)),
     });
     history.add(
       LEDGER.genesis.op({
@@ -126,7 +126,7 @@ export class Payers {
   }
 
   /** Notes in the history that the lab has disabled a process, or has ended that. */
-  recordState({ name }: LedgerProcess, state: OpOf<typeof LEDGER.process>['value']['state']): void {
+  recordState({ name }: LedgerProcess, state: InferOp<typeof LEDGER.process>['value']['state']): void {
     this.#lab.progress(`${name}: ${state}`);
     this.#lab.history.add(LEDGER.process.op({ name, state }));
   }

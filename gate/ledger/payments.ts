@@ -1,6 +1,6 @@
 /** What a history says about the ledger, as its checkers need it. */
-import { Calls } from 'aethel-chaos/plugin';
-import type { Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import { CallTracker } from 'aethel-chaos/plugin';
+import type { Op, InferOp, Violation } from 'aethel-chaos/plugin';
 import { layoutOf, type LedgerLayout } from './layout.ts';
 import { LEDGER, partsOf, paymentOf } from './ops.ts';
 import type { Payment, Recorded, Transfer } from './ops.ts';
@@ -17,7 +17,7 @@ interface Told {
   readonly refused: Map<string, Payment>;
 }
 
-type Report = OpOf<typeof LEDGER.balances>['value'] & { readonly at: number };
+type Report = InferOp<typeof LEDGER.balances>['value'] & { readonly at: number };
 
 export class Payments {
   issued: ReadonlyMap<string, number> = new Map();
@@ -31,16 +31,16 @@ export class Payments {
   readonly ids = new Map<string, Told>();
   readonly reports: Pick<Report, 'process' | 'status' | 'at'>[] = [];
   readonly finalReports: Report[] = [];
-  readonly stops: OpOf<typeof LEDGER.process>[] = [];
+  readonly stops: InferOp<typeof LEDGER.process>[] = [];
   readonly recorded: Recorded[] = [];
-  audit: OpOf<typeof LEDGER.audit> | null = null;
+  audit: InferOp<typeof LEDGER.audit> | null = null;
   /** calls that the lab gave up, and whole balances that were refused */
   readonly unserved: Violation[] = [];
   readonly negative: Violation[] = [];
   readonly wrongSums: Violation[] = [];
   readonly contradictions: Violation[] = [];
   readonly counts = { repeated: 0, reused: 0, archived: 0, wholeBalances: 0 };
-  readonly #calls = new Calls();
+  readonly #calls = new CallTracker();
 
   /** The first answers with an outcome. */
   get decided(): readonly Payment[] {

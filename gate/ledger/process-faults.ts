@@ -1,6 +1,6 @@
 /** The faults of a ledger process. A step names the node beside the process, and the process is healed afterwards. */
 import { z } from 'zod';
-import type { ActionStep, Check } from 'aethel-chaos/plugin';
+import type { ScheduledAction, EvidenceCheck } from 'aethel-chaos/plugin';
 import type { Payers } from './payers.ts';
 import type { LedgerProcess } from './process.ts';
 
@@ -12,8 +12,8 @@ interface ProcessFault {
   inject(
     payers: Payers,
     target: LedgerProcess,
-    fields: ActionStep['fields'],
-  ): Promise<readonly Check[] | void>;
+    fields: ScheduledAction['fields'],
+  ): Promise<readonly EvidenceCheck[] | void>;
   heal(payers: Payers, target: LedgerProcess): Promise<void>;
 }
 

@@ -1,6 +1,11 @@
 /** The workload `ledger`: two sites of the ledger run on the nodes, and clients pay at both. A scenario claims it. */
-import { evidenceOf, FAULT, outcomeLane, ScenarioUnsupportedError } from 'aethel-chaos/plugin';
-import type { Claims, Workload } from 'aethel-chaos/plugin';
+import {
+  createEvidence,
+  FAULT_EVENT,
+  createOutcomeLane,
+  ScenarioUnsupportedError,
+} from 'aethel-chaos/plugin';
+import type { RunClaims, TargetWorkload } from 'aethel-chaos/plugin';
 import { type Context, contextOf } from '../context.ts';
 import { Claim } from '../settings.ts';
 import { keepWriting } from '../steps.ts';
@@ -13,19 +18,19 @@ import { Payers } from './payers.ts';
 import { findProcessFault, PROCESS_FAULTS } from './process-faults.ts';
 
 /** @param program default: this checkout's ledger */
-export function ledgerWorkload(program?: string): Workload {
+export function ledgerWorkload(program?: string): TargetWorkload {
   return {
     name: 'ledger',
     claims: { ledger: Claim },
     actions: PROCESS_FAULTS,
     checkers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
-    lanes: [outcomeLane(PAY.f)],
+    lanes: [createOutcomeLane(PAY.f)],
     open(lab, schedule) {
       const context = contextOf(lab, schedule);
       const isClaimed = [schedule, ...(schedule.chapters ?? [])].some(({ claims }) => 'ledger' in claims);
       const homes = isClaimed ? layoutOf(schedule.nodes).processes.map(({ home }) => home) : [];
       let running: { readonly payers: Payers; readonly measure: () => void } | undefined;
-      const begin = async ({ claims }: { readonly claims: Claims }): Promise<void> => {
+      const begin = async ({ claims }: { readonly claims: RunClaims }): Promise<void> => {
         if (!('ledger' in claims)) return;
         const why = whyNoLedger(context);
         if (why !== null) throw new ScenarioUnsupportedError(why);
@@ -60,7 +65,7 @@ export function ledgerWorkload(program?: string): Workload {
                 for (const target of targets) {
                   const checks = await fault.inject(payers, target, fields);
                   if (checks !== undefined)
-                    lab.proof(`${action}: in effect`, evidenceOf(checks, { count: 0, bytes: 0 }));
+                    lab.proof(`${action}: in effect`, createEvidence(checks, { count: 0, bytes: 0 }));
                 }
                 await hold();
               } finally {
@@ -96,7 +101,7 @@ function measurePauses({ history, measured }: Context, { gateways }: Payers): ()
     pauses.add(op);
     if (LEDGER.process.is(op) && op.value.state !== 'started')
       failures.push(`${op.value.name} ${op.value.state}`);
-    else if (!FAULT.is(op) || op.value.phase !== 'begun') return;
+    else if (!FAULT_EVENT.is(op) || op.value.phase !== 'begun') return;
     else failures.push([op.value.label, ...(op.value.spec.isolated ?? op.value.nodes)].join(' '));
     // A fault is recorded when it is in force, which may be after its first effect.
     from = Math.min(from, op.time - 1_000);

@@ -1,7 +1,7 @@
 /**
  * Watches how the nodes react to each fault: their modes, the lung that carries, and the probes that go with the fault.
  */
-import type { Claims, Injection } from 'aethel-chaos/plugin';
+import type { RunClaims, Injection } from 'aethel-chaos/plugin';
 import { waitForAll } from '../util/errors.ts';
 import { BUDGETS_MS } from '../budgets.ts';
 import { forgetDeparted } from '../departed-members.ts';
@@ -28,7 +28,7 @@ export class Reactions {
   /** Call it before the injection. The fault must stay in force until `inForce` has resolved. */
   async watch(
     injection: Injection,
-    claims: Claims,
+    claims: RunClaims,
   ): Promise<Required<Pick<ProbeSteps, 'inForce' | 'healed'>>> {
     const context = this.#context;
     const probes = await beginProbes(context, claims, injection);

@@ -2,8 +2,15 @@
  * The workload `lungs`: watches how the nodes react to each fault, and which lung carries the store's writes. The
  * cluster has recovered when every node is on P2P again, and shows a write that each node accepted after the heal.
  */
-import { budgetOf, durationSchema, LAB } from 'aethel-chaos/plugin';
-import type { Chapter, Claims, Clients, FaultWatch, Injection, Workload } from 'aethel-chaos/plugin';
+import { findBudgetMs, durationSchema, LAB_EVENTS } from 'aethel-chaos/plugin';
+import type {
+  Chapter,
+  RunClaims,
+  WorkloadClients,
+  FaultWatch,
+  Injection,
+  TargetWorkload,
+} from 'aethel-chaos/plugin';
 import { z } from 'zod';
 import { isLinkedWithAll } from '../cluster/linked.ts';
 import { BUDGETS_MS, RECOVERY } from '../budgets.ts';
@@ -28,7 +35,7 @@ const STABLE_MS = 2_000;
 /** These judge only the scenarios that claim them. */
 const CHOICES = [budgets, ...PROBED];
 
-export const lungsWorkload: Workload = {
+export const lungsWorkload: TargetWorkload = {
   name: 'lungs',
   claims: {
     ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
@@ -50,22 +57,23 @@ export const lungsWorkload: Workload = {
         NONE: { colour: 'red', means: 'NONE' },
         down: { colour: 'grey', means: 'does not answer' },
       },
-      stateOf: (op) => (OBSERVED.status.is(op) ? op.value.mode : OBSERVED.unreachable.is(op) ? 'down' : null),
+      findState: (op) =>
+        OBSERVED.status.is(op) ? op.value.mode : OBSERVED.unreachable.is(op) ? 'down' : null,
     },
   ],
-  markOf(op) {
+  findMark(op) {
     if (!OBSERVED.force.is(op)) return null;
     return op.value === null ? 'automatic again' : `${op.value} forced`;
   },
   open: (lab, schedule) => new LungClients(contextOf(lab, schedule), schedule.claims),
 };
 
-class LungClients implements Clients {
+class LungClients implements WorkloadClients {
   readonly #context: Context;
   readonly #reactions: Reactions;
-  #claims: Claims;
+  #claims: RunClaims;
 
-  constructor(context: Context, claims: Claims) {
+  constructor(context: Context, claims: RunClaims) {
     this.#context = context;
     this.#claims = claims;
     this.#reactions = new Reactions(context);
@@ -121,12 +129,12 @@ class LungClients implements Clients {
       ),
       untilSeen(context, fresh),
     ]);
-    const recoveredAt = history.add(LAB.mark.op('recovered'), Math.max(backAt, seenAt));
+    const recoveredAt = history.add(LAB_EVENTS.mark.op('recovered'), Math.max(backAt, seenAt));
     context.measured({
       what: RECOVERY,
       from: healedAt,
       ms: recoveredAt - healedAt,
-      budgetMs: budgetOf(this.#claims, 'recovery'),
+      budgetMs: findBudgetMs(this.#claims, 'recovery'),
       round: 0,
     });
     context.progress('P2P and new writes everywhere');

@@ -2,7 +2,7 @@
  * Turns a pair of faults into the steps of one round. The cluster does not recover between the two faults. The second
  * fault hits a node of one site, and the circumstance applies to its neighbour, the other node of that site.
  */
-import type { Planned, StepBody } from 'aethel-chaos/plugin';
+import type { PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
 import { layoutOf, sidesOf } from '../ledger/layout.ts';
 import { createCut } from '../scenarios/ledger.ts';
@@ -40,7 +40,7 @@ const MEETING_MS = { stale: 5_000, minority: 10_000 };
 const GAP_MS = 50;
 
 /** @param random 0 ≤ x < 1; it chooses the victims, and details such as the size of a clock's jump */
-export function planPair(pair: Pair, nodes: readonly string[], random: () => number): readonly Planned[] {
+export function planPair(pair: Pair, nodes: readonly string[], random: () => number): readonly PlannedStep[] {
   const { first, second, circumstance } = pair;
   const { firstVictim, secondVictim, neighbour } = chooseRoles(pair, nodes, random);
   const runningNodes = nodes.filter((node) => circumstance !== 'stale' || node !== neighbour);
@@ -100,6 +100,6 @@ function createOutage(nodes: readonly string[], node: string): readonly StepBody
   ];
 }
 
-function schedule(steps: readonly StepBody[], fromMs: number, toMs: number): readonly Planned[] {
+function schedule(steps: readonly StepBody[], fromMs: number, toMs: number): readonly PlannedStep[] {
   return steps.map((step) => ({ ...step, at: fromMs, holdMs: toMs - fromMs }));
 }

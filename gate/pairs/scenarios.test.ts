@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { endOf, roundsOf } from '../../chaos/core/nemesis/schedule.ts';
-import type { FaultStep, Step } from '../../chaos/core/nemesis/schedule.ts';
+import type { ScheduledFault, ScheduledStep } from '../../chaos/core/nemesis/schedule.ts';
 import type { Scenario } from '../../chaos/core/scenario/scenario.ts';
 import { layoutOf } from '../ledger/layout.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
@@ -111,22 +111,22 @@ function planRounds(scenario: Scenario, seed: number, supports = (_spec: FaultSp
   return roundsOf(scenario.schedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, supports }));
 }
 
-function planAllRounds(seed: number): readonly (readonly Step[])[] {
+function planAllRounds(seed: number): readonly (readonly ScheduledStep[])[] {
   return ALL_PAIRS.flatMap((scenario) => planRounds(scenario, seed));
 }
 
-function listFaultSteps(round: readonly Step[]): readonly FaultStep[] {
+function listFaultSteps(round: readonly ScheduledStep[]): readonly ScheduledFault[] {
   return round.filter((step) => step.do === 'fault').filter(({ spec }) => KINDS.includes(spec.kind));
 }
 
 /** A wipe at the moment of a power loss is a part of that fault. */
-function listFaults(round: readonly Step[]): readonly string[] {
+function listFaults(round: readonly ScheduledStep[]): readonly string[] {
   const powerLossAt = findFault(round, 'power-loss')?.at;
   return listFaultSteps(round)
     .filter(({ spec, at }) => spec.kind !== 'wipe' || at !== powerLossAt)
     .map(({ spec }) => spec.kind);
 }
 
-function findFault(round: readonly Step[], kind: string): FaultStep | undefined {
+function findFault(round: readonly ScheduledStep[], kind: string): ScheduledFault | undefined {
   return round.filter((step) => step.do === 'fault').find(({ spec }) => spec.kind === kind);
 }

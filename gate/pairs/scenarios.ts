@@ -2,8 +2,8 @@
  * The scenarios that combine two faults while payments run. Serious bugs hide where two recovery features meet, and a
  * scenario with one fault cannot reach them. ./state-faults.ts has the faults, and ./pair.ts has the steps of one pair.
  */
-import { ScenarioUnsupportedError, scheduled } from 'aethel-chaos/plugin';
-import type { PlanContext, Planned, Scenario } from 'aethel-chaos/plugin';
+import { ScenarioUnsupportedError, defineScenario } from 'aethel-chaos/plugin';
+import type { PlanContext, PlannedStep, Scenario } from 'aethel-chaos/plugin';
 import { shuffle } from '../util/random.ts';
 import { LEDGER_SETTINGS, requireLedgerNodes } from '../scenarios/ledger.ts';
 import { CIRCUMSTANCES, planPair } from './pair.ts';
@@ -32,7 +32,7 @@ const COMMON = {
 } as const;
 
 /** The gate's sample. The seed divides the faults that the cluster supports into pairs, so that each fault occurs. */
-export const pairsSample = scheduled({
+export const pairsSample = defineScenario({
   ...COMMON,
   name: 'pairs',
   says: 'a sample of the pairs of faults that change state, while payments run: every promise holds',
@@ -50,7 +50,7 @@ export const pairsSample = scheduled({
 
 /** Together they run every ordered pair. Each scenario has the pairs that end with one fault, on its own cluster. */
 export const ALL_PAIRS: readonly Scenario[] = STATE_FAULTS.map((second) =>
-  scheduled({
+  defineScenario({
     ...COMMON,
     name: `pairs-${second.name}`,
     says: 'each other fault that changes state, and then the one in the name, while payments run',
@@ -69,7 +69,7 @@ export const ALL_PAIRS: readonly Scenario[] = STATE_FAULTS.map((second) =>
 function planRounds(
   combinations: readonly Omit<Pair, 'circumstance'>[],
   context: PlanContext,
-): readonly Planned[] {
+): readonly PlannedStep[] {
   return combinations.flatMap((combination, i) => {
     const circumstance = CIRCUMSTANCES[i % CIRCUMSTANCES.length] ?? 'healthy';
     const steps = planPair({ ...combination, circumstance }, context.layout.nodes, context.random);

@@ -2,7 +2,7 @@
  * The workload `requests`: one pass through requests that are generated from the OpenAPI document (pass.ts). It goes on
  * slowly while faults come and go, and sends what is left when the other clients have stopped.
  */
-import type { Checker, Clients, Workload } from 'aethel-chaos/plugin';
+import type { Checker, WorkloadClients, TargetWorkload } from 'aethel-chaos/plugin';
 import { waitForAll } from '../util/errors.ts';
 import { pickOne } from '../util/random.ts';
 import { poll } from '../util/poll.ts';
@@ -25,13 +25,13 @@ export const REQUEST_CHECKERS: readonly Checker[] = [
   ifClosed(probed('read-access', 'exactly the callers with the right may read', 'P10')),
 ];
 
-export const requestsWorkload: Workload = {
+export const requestsWorkload: TargetWorkload = {
   name: 'requests',
   checkers: () => REQUEST_CHECKERS,
   open: (lab, schedule) => (lab.cluster.backend === 'simulated' ? null : clientsOf(contextOf(lab, schedule))),
 };
 
-function clientsOf({ cluster, members, history, random, recorder, time, signal }: Context): Clients {
+function clientsOf({ cluster, members, history, random, recorder, time, signal }: Context): WorkloadClients {
   const pass = new Pass(callersOf(cluster), random);
   const loops = new Loops(time);
   const send = async ({ node, client }: Member, count: number): Promise<void> => {

@@ -1,7 +1,7 @@
 /** Busy processes beside every node: forty in all, however many nodes there are. */
-import { scheduled } from 'aethel-chaos/plugin';
+import { defineScenario } from 'aethel-chaos/plugin';
 
-export const busyMachine = scheduled({
+export const busyMachine = defineScenario({
   name: 'busy-machine',
   says: 'keeps the machine at a load of forty for a minute: all nodes converge afterwards',
   claims: { recovery: 30_000 },

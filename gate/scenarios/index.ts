@@ -1,6 +1,6 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
-import { BadFileError, NODES_MAX, readScenarioFile, scenarioOf } from 'aethel-chaos/plugin';
+import { BadFileError, NODES_MAX, readScenarioFile, toScenario } from 'aethel-chaos/plugin';
 import type { GateEntry, Scenario, Target } from 'aethel-chaos/plugin';
 import { busyMachine } from './busy-machine.ts';
 import { ALL_PAIRS, pairsSample } from '../pairs/scenarios.ts';
@@ -80,7 +80,7 @@ export function readOwnScenario(
   nodes: number | null = NODES_MAX,
   source?: Parameters<Target['parse']>[0],
 ): Scenario {
-  const scenario = scenarioOf(readScenarioFile(file, LATTICE_SCHEMA, nodes, source));
+  const scenario = toScenario(readScenarioFile(file, LATTICE_SCHEMA, nodes, source));
   const namesake = SCENARIOS.get(scenario.name);
   const isSameFile = scenario.source !== undefined && scenario.source === namesake?.source;
   if (namesake === undefined || isSameFile) return scenario;
@@ -89,5 +89,5 @@ export function readOwnScenario(
 
 function shipped(name: string): Scenario {
   const file = fileURLToPath(new URL(`shipped/${name}.yml`, import.meta.url));
-  return scenarioOf(readScenarioFile(file, LATTICE_SCHEMA, NODES_MAX));
+  return toScenario(readScenarioFile(file, LATTICE_SCHEMA, NODES_MAX));
 }

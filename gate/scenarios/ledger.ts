@@ -1,12 +1,12 @@
 /** The scenarios of the ledger: every single failure, a sample of them for the gate, and random faults. */
-import { drawRandomSteps, ScenarioUnsupportedError, scheduled, split } from 'aethel-chaos/plugin';
-import type { PlanContext, Planned, StepBody } from 'aethel-chaos/plugin';
+import { drawRandomSteps, ScenarioUnsupportedError, defineScenario, splitNodes } from 'aethel-chaos/plugin';
+import type { PlanContext, PlannedStep, StepBody } from 'aethel-chaos/plugin';
 import { pickOne, shuffle } from '../util/random.ts';
 import { onLungs } from '../cluster/lungs.ts';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 import { layoutOf, LEDGER_NODES_MIN, sidesOf } from '../ledger/layout.ts';
 
-type Failure = StepBody & Pick<Planned, 'holdMs'>;
+type Failure = StepBody & Pick<PlannedStep, 'holdMs'>;
 
 /** Longer than the limit of a pause, and than a site needs to find the other one unreachable. */
 const HOLD_MS = 5_000;
@@ -16,7 +16,7 @@ export const LEDGER_SETTINGS = {
   'status-every': '500ms',
 };
 
-export const ledgerFailures = scheduled({
+export const ledgerFailures = defineScenario({
   name: 'ledger-failures',
   says: 'each single failure of a node, a lung, a ledger process or the link between the sites: both sites pay',
   claims: { ledger: true },
@@ -24,7 +24,7 @@ export const ledgerFailures = scheduled({
   steps: (context) => inRounds(Object.values(singleFailures(context)).flat()),
 });
 
-export const ledger = scheduled({
+export const ledger = defineScenario({
   name: 'ledger',
   says: 'payers overspend and repeat ids under a sample of the single failures: both sites go on paying',
   claims: { ledger: true },
@@ -33,7 +33,7 @@ export const ledger = scheduled({
     inRounds(Object.values(singleFailures(context)).map((kind) => pickOne(kind, context.random))),
 });
 
-export const ledgerRandom = scheduled({
+export const ledgerRandom = defineScenario({
   name: 'ledger-random',
   isRandom: true,
   says: "injects random faults for --duration, under the ledger's payers",
@@ -46,7 +46,7 @@ export const ledgerRandom = scheduled({
     const steps = drawRandomSteps(context, LATTICE_FAULTS, ['p2p', 'http']);
     const rounds = [...Map.groupBy(steps, ({ round }) => round).values()];
     // Every second round aims at the ledger, and stops a process on top of a failure of the nodes.
-    return rounds.flatMap((drawn, i): readonly Planned[] => {
+    return rounds.flatMap((drawn, i): readonly PlannedStep[] => {
       const [{ round, at, holdMs } = { at: 0, holdMs: 0 }] = drawn;
       const power = {
         spec: { kind: 'power-loss', nodes: pickOne(Object.values(witnesses), random) },
@@ -69,7 +69,7 @@ export const ledgerRandom = scheduled({
 export function createCut(nodes: readonly string[], side: readonly string[]): StepBody {
   const otherSide = nodes.filter((node) => !side.includes(node));
   return {
-    spec: { kind: 'partition', grudges: split(nodes, [side, otherSide]), isolated: side, how: 'drop' },
+    spec: { kind: 'partition', grudges: splitNodes(nodes, [side, otherSide]), isolated: side, how: 'drop' },
   };
 }
 
@@ -87,7 +87,7 @@ function singleFailures(context: PlanContext) {
   const held = (step: StepBody, holdMs = HOLD_MS): Failure => ({ ...step, holdMs });
   const cut = (side: readonly string[], lung: 'p2p' | 'http' | 'both') => {
     const others = nodes.filter((node) => !side.includes(node));
-    const grudges = split(nodes, side.length === 0 ? [] : [others]);
+    const grudges = splitNodes(nodes, side.length === 0 ? [] : [others]);
     return held({
       spec: {
         kind: 'partition',
@@ -120,6 +120,6 @@ function singleFailures(context: PlanContext) {
   };
 }
 
-function inRounds(failures: readonly Failure[]): readonly Planned[] {
+function inRounds(failures: readonly Failure[]): readonly PlannedStep[] {
   return failures.map((failure, i) => ({ ...failure, round: i + 1, at: 1_000 }));
 }

@@ -1,12 +1,12 @@
 /** An extra member joins and lies in every way that the simulator knows, while clients write on the honest nodes. */
-import { scheduled } from 'aethel-chaos/plugin';
+import { defineScenario } from 'aethel-chaos/plugin';
 import { LIE_NAMES } from '../../sim/lies/table.ts';
 import { shuffle } from '../util/random.ts';
 
 /** Long enough for a session with each honest node. */
 const EACH_MS = 3_000;
 
-export const liar = scheduled({
+export const liar = defineScenario({
   name: 'liar',
   says: 'one more member joins and lies in many ways: nothing is lost, and the others agree and serve',
   claims: { 'no-forgery': true },

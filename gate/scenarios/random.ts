@@ -1,8 +1,8 @@
 /** Random faults drawn from a seed, for any duration, under many writes. */
-import { drawRandomSteps, scheduled } from 'aethel-chaos/plugin';
+import { drawRandomSteps, defineScenario } from 'aethel-chaos/plugin';
 import { LATTICE_FAULTS } from '../faults/index.ts';
 
-export const random = scheduled({
+export const random = defineScenario({
   name: 'random',
   isRandom: true,
   says: 'injects random faults, chosen by the seed, for --duration, with all workloads at once',

@@ -1,6 +1,6 @@
 /** The page for regulators may cite only what the gate runs. A reviewer must judge whether a check fits its claim. */
 import { readFileSync } from 'node:fs';
-import { checkersOf } from '../../chaos/core/run/judgement.ts';
+import { listCheckers } from '../../chaos/core/run/judgement.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
 import { GATE } from './index.ts';
 
@@ -13,7 +13,7 @@ it.each(ENGLISH.claims)(
     expect(checks.length > 0).toBe(scenarios.length > 0);
     for (const name of scenarios) {
       const judging = GATE.flatMap(({ scenario }) =>
-        scenario.name === name ? checkersOf(LATTICE_SCHEMA, scenario) : [],
+        scenario.name === name ? listCheckers(LATTICE_SCHEMA, scenario) : [],
       );
       expect(judging.map((checker) => checker.name)).toEqual(expect.arrayContaining(checks));
     }

@@ -1,10 +1,10 @@
 /** The steps of `rolling-restart`, in a cluster that starts from an image that the user names. */
-import { ScenarioUnsupportedError, scheduled, UsageError } from 'aethel-chaos/plugin';
+import { ScenarioUnsupportedError, defineScenario, UsageError } from 'aethel-chaos/plugin';
 import type { Scenario } from 'aethel-chaos/plugin';
 
 /** @param from null: the scenario can judge and replay a run, but cannot schedule one */
 export function rollingUpgrade(from: string | null): Scenario {
-  const scenario = scheduled({
+  const scenario = defineScenario({
     name: 'rolling-upgrade',
     says: 'starts another image (--var from=IMAGE) and upgrades node by node while clients write: nothing is lost',
     steps: ({ nodes, rounds }) => {

@@ -1,6 +1,6 @@
 /** The calls of the store's clients, as a history has them. A label stands for a value; a delete has null instead. */
 import { z } from 'zod';
-import { callType } from 'aethel-chaos/plugin';
+import { defineCall } from 'aethel-chaos/plugin';
 import { ShortText, Timestamp } from '../history-fields.ts';
 
 export const key = z.string().max(512);
@@ -71,7 +71,7 @@ function storeCall<In extends z.ZodRawShape, Out extends z.ZodRawShape>(
   input: In,
   output: Out,
 ) {
-  return callType(`store.${name}`, {
+  return defineCall(`store.${name}`, {
     // `caller`: who made the call, unless it has the lab's own token.
     input: z.strictObject({ ...input, caller: ShortText.optional() }),
     output: z.strictObject({ ...Tries.shape, ...output }),

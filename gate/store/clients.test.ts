@@ -13,8 +13,8 @@ import { honestRoot } from './checkers/honest-root.ts';
 import { proofs } from './checkers/proofs.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
 import { LATTICE } from '../target.ts';
-import type { OpOf } from '../../chaos/core/history/op.ts';
-import { LAB } from '../../chaos/core/history/events.ts';
+import type { InferOp } from '../../chaos/core/history/op.ts';
+import { LAB_EVENTS } from '../../chaos/core/history/events.ts';
 import { OBSERVED } from '../observations.ts';
 import { STORE } from './calls.ts';
 
@@ -54,7 +54,7 @@ describe('the clients', () => {
   });
 
   it('do not pause for the heal', () => {
-    const healedAt = lines.find((op) => LAB.mark.is(op) && op.value === 'healed')?.time ?? NaN;
+    const healedAt = lines.find((op) => LAB_EVENTS.mark.is(op) && op.value === 'healed')?.time ?? NaN;
     const isNear = ({ time: at }: Op): boolean => at > healedAt && at < healedAt + 500;
     const writes = lines.filter((op) => isNear(op) && op.type === 'invoke' && op.f === STORE.write.f);
     expect(writes.some(({ value }) => !JSON.stringify(value).includes('fact/'))).toBe(true);
@@ -98,7 +98,7 @@ describe('convergence', () => {
     const spoil: Spoil = (op) => (OBSERVED.final.is(op) ? changed(op, { root: op.node }) : op);
     expect(detailOf(convergence, spoil)).toBe('pass');
     expect(
-      detailOf(convergence, (op) => (LAB.mark.is(op) ? { ...op, value: 'recovered' } : spoil(op))),
+      detailOf(convergence, (op) => (LAB_EVENTS.mark.is(op) ? { ...op, value: 'recovered' } : spoil(op))),
     ).toMatch(/different states/);
   });
 });
@@ -123,7 +123,7 @@ describe('a proof', () => {
 });
 
 type Spoil = (op: Op) => Op;
-type Entries = OpOf<typeof OBSERVED.entries>['value'];
+type Entries = InferOp<typeof OBSERVED.entries>['value'];
 
 function changed(op: Op, fields: object): Op {
   return { ...op, value: { ...Object(op.value), ...fields } };

@@ -5,7 +5,7 @@
  * The lab shares its machine with the nodes, so it reads no more than it must. It looks less often for writes that a
  * cut holds back, and finds all that arrive together with one listing.
  */
-import { FAULT } from 'aethel-chaos/plugin';
+import { FAULT_EVENT } from 'aethel-chaos/plugin';
 import { FACT_PREFIX } from '../keys.ts';
 import { pickOne } from '../util/random.ts';
 import { Loops } from '../loops.ts';
@@ -57,7 +57,7 @@ export class UniqueFacts {
     this.#loops = new Loops(modules.time);
     for (const { node } of modules.members) this.#factsByWriter.set(node.name, []);
     modules.history.listen((op) => {
-      if (FAULT.is(op) && op.value.phase === 'begun' && op.value.destroysState)
+      if (FAULT_EVENT.is(op) && op.value.phase === 'begun' && op.value.destroysState)
         for (const node of op.value.nodes) this.#destroyedAt.set(node, modules.history.now());
     });
   }

@@ -2,7 +2,7 @@
  * The workload `store`: clients use the whole API of every node, and a model judges the answers. The roots are
  * compared after each chapter, and the whole states at the end.
  */
-import type { Workload } from 'aethel-chaos/plugin';
+import type { TargetWorkload } from 'aethel-chaos/plugin';
 import { closeContext, contextOf } from '../context.ts';
 import { FACT_PREFIX } from '../keys.ts';
 import { BUDGETS_MS } from '../budgets.ts';
@@ -19,7 +19,7 @@ import { proofs } from './checkers/proofs.ts';
 import { StoreClients } from './clients.ts';
 import { MODEL_CHECKERS } from './model/checkers.ts';
 
-export const storeWorkload: Workload = {
+export const storeWorkload: TargetWorkload = {
   name: 'store',
   claims: { [noFailedWrites.name]: Claim },
   checkers: (claims) => [
@@ -39,10 +39,10 @@ export const storeWorkload: Workload = {
         [BEHIND_MS[0]]: { colour: 'amber', means: 'over 0.25 s behind' },
         [BEHIND_MS[1]]: { colour: 'red', means: 'over 1 s behind' },
       },
-      stateOf: (op) => (OBSERVED.behind.is(op) ? String(op.value) : null),
+      findState: (op) => (OBSERVED.behind.is(op) ? String(op.value) : null),
     },
   ],
-  markOf: (op) => (OBSERVED.rootsMet.is(op) ? 'equal roots' : null),
+  findMark: (op) => (OBSERVED.rootsMet.is(op) ? 'equal roots' : null),
   visibility: {
     budgetMs: BUDGETS_MS.gossip,
     keyWrittenBy: (call) =>

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { FaultKind } from '../../chaos/core/fault-kind.ts';
 import { LATTICE_SCHEMA } from '../../gate/schema.ts';
 import { GATE, SCENARIOS } from '../../gate/scenarios/index.ts';
-import { checkersOf } from '../../chaos/core/run/judgement.ts';
+import { listCheckers } from '../../chaos/core/run/judgement.ts';
 import { claimsOf } from '../../chaos/core/scenario/file.ts';
 import { verbsOf } from '../../chaos/core/scenario/verbs.ts';
 import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
@@ -89,7 +89,7 @@ function scenarioRows(): readonly string[][] {
 function checkerRows(): readonly string[][] {
   const rows = new Map<string, string[]>();
   for (const needed of [null, ...Object.keys(claimsOf(LATTICE_SCHEMA))]) {
-    const checkers = checkersOf(LATTICE_SCHEMA, {
+    const checkers = listCheckers(LATTICE_SCHEMA, {
       claims: needed === null ? {} : { [needed]: true },
       exceptions: {},
     });

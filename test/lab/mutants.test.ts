@@ -3,7 +3,7 @@ import { PROMISES } from '../../gate/promises.ts';
 import { ALL_PAIRS } from '../../gate/pairs/scenarios.ts';
 import { GATE } from '../../gate/scenarios/index.ts';
 import { LATTICE } from '../../gate/target.ts';
-import { checkersOf } from '../../chaos/core/run/judgement.ts';
+import { listCheckers } from '../../chaos/core/run/judgement.ts';
 import { copyTo } from './checkout.ts';
 import { edited } from '../../gate/byzantine/edits.ts';
 import { MUTANTS } from './mutants.ts';
@@ -15,7 +15,7 @@ describe('the mutants', () => {
     (mutant) => {
       const checkers = [...GATE.map(({ scenario }) => scenario), ...ALL_PAIRS]
         .filter(({ name }) => name === mutant.scenario)
-        .flatMap((scenario) => checkersOf(LATTICE, scenario));
+        .flatMap((scenario) => listCheckers(LATTICE, scenario));
       const checker = checkers.find(({ name }) => name === mutant.caughtBy);
       expect(checker).toBeDefined();
       const promises = mutant.caughtBy === 'limits' ? ['P2'] : [null, ...(checker?.promises ?? [])];

@@ -3,14 +3,14 @@
  * repaired twins must pass. Each is broken/app.ts, alone or behind broken/front.ts, with one defect or with none.
  */
 import { Lab } from 'aethel-chaos';
-import type { LabBuilder, Outcome, Step, TargetFields } from 'aethel-chaos';
+import type { LabBuilder, LabResult, Step, TargetFields } from 'aethel-chaos';
 
 interface Project {
   /** default: one `web`, of broken/compose.yml */
   readonly target: TargetFields & { readonly compose?: string };
   readonly steps: readonly Step[];
   /** by the app's defect: the verdict, and all checkers that give it */
-  readonly verdicts: Readonly<Record<string, readonly [Outcome['verdict'], ...checkers: string[]]>>;
+  readonly verdicts: Readonly<Record<string, readonly [LabResult['verdict'], ...checkers: string[]]>>;
 }
 
 const broken = (file: string): string => `test/targets/broken/${file}`;

@@ -5,7 +5,7 @@
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { BackendUnavailableError } from '../../core/cluster.ts';
 import type { NodeClock } from '../../core/cluster.ts';
-import { labelsOf, runOnce } from './engine.ts';
+import { getRunLabels, runOnce } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
 export const CLOCKS_DIRECTORY = '/lab';
@@ -17,7 +17,7 @@ export async function lendClocks(
   runId: string,
   volume: string,
 ): Promise<void> {
-  await engine.container.dockerode.createVolume({ Name: volume, Labels: labelsOf(runId) });
+  await engine.container.dockerode.createVolume({ Name: volume, Labels: getRunLabels(runId) });
   const { code } = await runOnce(engine, {
     runId,
     image: FAULTS_IMAGE,
@@ -36,7 +36,7 @@ export async function lendClocks(
 const CLOCK_READ_EVERY_MS = 1_000;
 
 /** Makes the node with this name run on its own clock; the monotonic clock stays the machine's. */
-export function clockEnvironment(name: string): Readonly<Record<string, string>> {
+export function getClockEnvironment(name: string): Readonly<Record<string, string>> {
   return {
     LD_PRELOAD: CLOCK_LIBRARY,
     FAKETIME_TIMESTAMP_FILE: `${CLOCKS_DIRECTORY}/${name}`,
@@ -57,10 +57,10 @@ interface Clocked {
 }
 
 /**
- * The capability `clock` of a container that has `clockEnvironment`.
+ * The capability `clock` of a container that has `getClockEnvironment`.
  * @param timeOf asks the node for its time, ms since the epoch; null: it does not answer
  */
-export function fakedClock(node: Clocked, timeOf: () => Promise<number | null>): NodeClock {
+export function createFakedClock(node: Clocked, timeOf: () => Promise<number | null>): NodeClock {
   return {
     errorMs: ERROR_MS,
     lagMs: CLOCK_READ_EVERY_MS,

@@ -1,9 +1,9 @@
 /** Creates a container like one that compose made. Compose itself cannot give one replica settings of its own. */
 import { isDeepStrictEqual } from 'node:util';
 import type { ContainerRuntimeClient } from 'testcontainers';
-import type { Container, Inspection } from './engine.ts';
+import type { Container, ContainerInspection } from './engine.ts';
 
-export interface Changes {
+export interface ContainerChanges {
   /** default: the original's, which must be gone by then */
   readonly name?: string;
   readonly image?: string;
@@ -22,8 +22,8 @@ const ANONYMOUS_VOLUME = /^[0-9a-f]{64}:/;
 /** The clone does not run yet. Its anonymous volumes are new. */
 export async function cloneContainer(
   engine: ContainerRuntimeClient,
-  original: Inspection,
-  changes: Changes,
+  original: ContainerInspection,
+  changes: ContainerChanges,
 ): Promise<Container> {
   const { dockerode } = engine.container;
   const oldName = original.Name.slice(1);
@@ -72,7 +72,7 @@ export async function cloneContainer(
   });
 }
 
-type Config = Partial<Inspection['Config']>;
+type Config = Partial<ContainerInspection['Config']>;
 
 /** The engine has merged the image's settings into the container's. Another image must bring its own. */
 function withoutDefaults(config: Config, image: Pick<Config, 'Env' | 'Labels'>): Config {

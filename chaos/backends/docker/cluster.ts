@@ -136,7 +136,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   /** @param replicas in the order of their numbers. @returns those that are nodes */
-  protected abstract nodesOf(replicas: readonly Replica[]): Node[];
+  protected abstract createNodes(replicas: readonly Replica[]): Node[];
 
   protected networkHooks(): NetworkHooks {
     return {};
@@ -217,7 +217,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
         }),
       );
       this.#replicas = await Promise.all(found);
-      this.members = this.nodesOf(this.#replicas);
+      this.members = this.createNodes(this.#replicas);
     }
     this.#isAdopted = true;
     await this.#follow(containers && { container: this.#replicas.map(({ id }) => id) });
@@ -256,7 +256,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
       }))
       .toSorted((a, b) => a.number - b.number);
     this.#replicas = found;
-    this.members = this.nodesOf(found);
+    this.members = this.createNodes(found);
     this.#unlisted = found
       .filter(
         ({ id, hasNetwork }) => hasUnlisted && hasNetwork && !this.members.some((node) => node.id === id),

@@ -8,7 +8,7 @@ import { FaultError } from '../../core/fault.ts';
 import { Disk } from '../disk.ts';
 import type { Bash } from '../disk.ts';
 import { REMEDIES } from './engine-features.ts';
-import { labelsOf } from './engine.ts';
+import { getRunLabels } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 
 const MOUNT_POINT = '/images/disk';
@@ -68,7 +68,7 @@ export class Disks {
 
   async #make(volume: string, from: string | undefined): Promise<Disk> {
     const { container } = this.#engine;
-    const Labels = labelsOf(this.#runId);
+    const Labels = getRunLabels(this.#runId);
     const helper = await container.dockerode.createContainer({
       name: volume,
       Image: FAULTS_IMAGE,

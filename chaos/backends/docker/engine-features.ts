@@ -12,12 +12,13 @@ import { errorMessage } from '../../core/util/error-message.ts';
 import { untilAborted } from '../../core/util/poll.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 import { runBeside } from './beside.ts';
-import { labelsOf, pauseContainer, removeContainer } from './engine.ts';
-import type { Container, Inspection } from './engine.ts';
+import { getRunLabels, pauseContainer, removeContainer } from './engine.ts';
+import type { Container, ContainerInspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import type { Block } from './nft.ts';
 import { renderTable } from './nft.ts';
 import { openShell } from './shell.ts';
+import type { Shell } from './shell.ts';
 
 /** `reset` is the variant of `cut` that rejects packets instead of dropping them. */
 type Feature = Capability | 'reset';
@@ -100,7 +101,7 @@ export async function detectEngineFeatures(
 async function tryFeatures(engine: ContainerRuntimeClient, runId: string): Promise<EngineFeatures> {
   const container = await engine.container.dockerode.createContainer({
     Image: FAULTS_IMAGE,
-    Labels: labelsOf(runId),
+    Labels: getRunLabels(runId),
     ExposedPorts: { [`${TEST_PORT}/tcp`]: {} },
     HostConfig: {
       CapDrop: ['ALL'],
@@ -115,7 +116,7 @@ async function tryFeatures(engine: ContainerRuntimeClient, runId: string): Promi
 
     const hasLocalPorts = await isPortLocal(engine, inspection, shell);
     const findings = await allOrFirstError([tryCommands(shell), tryProcessAccess(engine, runId, inspection)]);
-    input.destroy();
+    shell.close();
     const problems = [...findings.flat(), await tryFreezer(container)].filter(
       ([, problem]) => problem !== null,
     );
@@ -129,7 +130,7 @@ async function tryFeatures(engine: ContainerRuntimeClient, runId: string): Promi
 /** A virtual machine may forward this one port in time and the next one seconds late, so it never counts as local. */
 async function isPortLocal(
   engine: ContainerRuntimeClient,
-  inspection: Inspection,
+  inspection: ContainerInspection,
   shell: Shell,
 ): Promise<boolean> {
   const port = inspection.NetworkSettings.Ports[`${TEST_PORT}/tcp`]?.[0]?.HostPort;
@@ -174,7 +175,7 @@ function describeRefusedRule(output: string): string {
 async function tryProcessAccess(
   engine: ContainerRuntimeClient,
   runId: string,
-  { Id: id, State }: Inspection,
+  { Id: id, State }: ContainerInspection,
 ): Promise<readonly Finding[]> {
   const script = `kill -0 $first 2>/dev/null && echo can-signal
 exec 3< <(exec timeout 30 strace -p $first 2>&1); read -r -u 3 line; kill $!; echo "$line"`;

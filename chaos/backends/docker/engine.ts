@@ -22,7 +22,7 @@ export const NUMBER_LABEL = 'com.docker.compose.container-number';
 /** Testcontainers has one engine for the life of a process, so its components are requested once. */
 let engineComponents: readonly { readonly Name: string }[] | undefined;
 
-export function labelsOf(runId: string): Record<string, string> {
+export function getRunLabels(runId: string): Record<string, string> {
   return {
     [RUN_LABEL]: runId,
     [SESSION_LABEL]: runId,
@@ -105,7 +105,7 @@ export async function isPodman(engine: ContainerRuntimeClient): Promise<boolean>
 }
 
 export type Container = ReturnType<ContainerRuntimeClient['container']['getById']>;
-export type Inspection = Awaited<ReturnType<Container['inspect']>>;
+export type ContainerInspection = Awaited<ReturnType<Container['inspect']>>;
 
 /** Runs a command in it, as its user. @returns what it printed, when it has ended */
 export async function executeIn(container: Container, command: readonly string[]): Promise<string> {
@@ -136,7 +136,7 @@ export async function runOnce(
   const container = await engine.container.dockerode.createContainer({
     Image: image,
     Cmd: ['bash', '-c', script],
-    Labels: labelsOf(runId),
+    Labels: getRunLabels(runId),
     HostConfig: {
       CapDrop: ['ALL'],
       CapAdd: [...capabilities],

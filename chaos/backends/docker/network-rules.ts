@@ -6,9 +6,9 @@
  */
 import type { Endpoint } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
-import type { Check, Injected } from '../../core/fault.ts';
+import type { EvidenceCheck, InjectionTimes } from '../../core/fault.ts';
 import { checkMatrix, type Cell } from '../matrix.ts';
-import type { Reach } from '../matrix.ts';
+import type { ProbeReach } from '../matrix.ts';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
 import { masksOf, renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
@@ -60,7 +60,7 @@ export interface Demand {
   /** the rules that the node's namespace needs now; null: none */
   blockOf(node: RuledNode, running: readonly RuledNode[]): Block | null;
   /** the probe results that this fault allows for the pair; null: it does not affect the pair */
-  reachOf(from: RuledNode, to: RuledNode, port: number): readonly Reach[] | null;
+  reachOf(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] | null;
   /** whether it stops packets between the two, which other faults then do not see */
   cuts?(a: RuledNode, b: RuledNode): boolean;
 }
@@ -103,7 +103,7 @@ export class NetworkRules {
   }
 
   /** @param mayBeEmpty no node need have rules now. @throws FaultError */
-  async enforce(demand: Demand, mayBeEmpty = false): Promise<Injected> {
+  async enforce(demand: Demand, mayBeEmpty = false): Promise<InjectionTimes> {
     this.#count += 1;
     const enforced = new Enforced(`${TABLE_PREFIX}_${this.#count}`);
     for (const [other, { overlapping }] of this.#active) {
@@ -194,7 +194,7 @@ export class NetworkRules {
   }
 
   /** Events while the fault was in force: expired leases and restarted nodes. */
-  historyOf(demand: Demand): readonly Check[] {
+  historyOf(demand: Demand): readonly EvidenceCheck[] {
     return this.#active.get(demand)?.history ?? [];
   }
 
@@ -252,7 +252,7 @@ export class NetworkRules {
    * Every node probes every other on all TCP ports. The results must match what the active faults allow together.
    * @returns null if there is nothing to probe, as when all nodes but one are down
    */
-  async matrix(): Promise<Check | null> {
+  async matrix(): Promise<EvidenceCheck | null> {
     let cells: readonly Cell[] = [];
     const check = await checkMatrix(
       async () => (cells = await this.#cells()),
@@ -310,7 +310,7 @@ export class NetworkRules {
     return cells.filter(({ from, to }) => lives.continues(from) && lives.continues(to));
   }
 
-  #wanted(from: RuledNode, to: RuledNode, port: number): readonly Reach[] {
+  #wanted(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] {
     const touched = [...this.#active.keys()].flatMap((demand) => {
       const reach = demand.reachOf(from, to, port);
       return reach === null ? [] : [reach];
@@ -319,7 +319,7 @@ export class NetworkRules {
     const closed = touched.filter((reach) => !reach.includes('open'));
     if (closed.length > 0) return [...new Set(closed.flat())];
     return [
-      ...new Set<Reach>([
+      ...new Set<ProbeReach>([
         'open',
         ...touched.flat(),
         ...(to.mayRefuse === true ? (['refused'] as const) : []),
@@ -467,7 +467,7 @@ class Enforced {
   /** the other faults that were in force at the same time */
   readonly overlapping: Demand[] = [];
   readonly serial = new Serial();
-  readonly history: Check[] = [];
+  readonly history: EvidenceCheck[] = [];
   /** by node: the counts of earlier tables, and of the current one */
   readonly #past = new Map<string, Stopped>();
   readonly #present = new Map<string, Stopped & { readonly sidecar: Sidecar }>();

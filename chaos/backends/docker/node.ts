@@ -7,12 +7,12 @@ import type { Readable } from 'node:stream';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { endOfLog, HOG_SECONDS_MAX, NodeStartError } from '../../core/cluster.ts';
 import type {
-  Answer,
+  PortReaction,
   ClusterNode,
   Death,
   Endpoint,
-  FreezeHow,
-  Hogs,
+  FreezeMethod,
+  CpuHogs,
   NodeState,
   ProcessStatus,
   StateChange,
@@ -32,9 +32,9 @@ import { Tunnel } from '../proxy/tunnel.ts';
 import { changeFiles } from '../state.ts';
 import { runBeside } from './beside.ts';
 import { cloneContainer } from './clone.ts';
-import type { Changes } from './clone.ts';
-import { demultiplexed, executeIn, isPodman, labelsOf, pauseContainer, runOnce } from './engine.ts';
-import type { Container, Inspection } from './engine.ts';
+import type { ContainerChanges } from './clone.ts';
+import { demultiplexed, executeIn, isPodman, getRunLabels, pauseContainer, runOnce } from './engine.ts';
+import type { Container, ContainerInspection } from './engine.ts';
 import type { EngineFeatures } from './engine-features.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { portsAt } from './network-rules.ts';
@@ -42,14 +42,14 @@ import type { NetworkRules, RuledNode } from './network-rules.ts';
 import { Sidecar } from './sidecar.ts';
 import { syscallsOf } from './strace.ts';
 
-export interface NodeModules {
+export interface ContainerNodeContext {
   readonly engine: ContainerRuntimeClient;
   readonly runId: string;
   readonly rules: NetworkRules;
   readonly features: EngineFeatures;
 }
 
-export interface NodeOptions {
+export interface ContainerNodeOptions {
   readonly name: string;
   /** of its container */
   readonly id: string;
@@ -84,17 +84,17 @@ export class ContainerNode implements RuledNode, ClusterNode {
   readonly syscalls: Syscalls = syscallsOf((script, mayEnd) =>
     this.#serial.run(() => this.#beside(script, mayEnd)),
   );
-  protected readonly modules: NodeModules;
-  readonly #onDeath: NodeOptions['onDeath'];
+  protected readonly modules: ContainerNodeContext;
+  readonly #onDeath: ContainerNodeOptions['onDeath'];
   readonly #serial = new Serial();
   #id: string;
   /** of the process that runs now; null: none */
-  #info: Inspection | null = null;
+  #info: ContainerInspection | null = null;
   #sidecar: Sidecar | null = null;
   /** leads to the TCP ports that the engine has not published on the lab's loopback */
   #tunnel: Tunnel | null = null;
   #state: NodeState = 'stopped';
-  #frozenBy: FreezeHow = 'cgroup';
+  #frozenBy: FreezeMethod = 'cgroup';
   #launchedAt = 0;
   /** the engine's count of restarts by policy, as last seen */
   #restarts = 0;
@@ -107,7 +107,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   /** logs of its removed containers */
   #oldLogs = '';
 
-  constructor(modules: NodeModules, options: NodeOptions) {
+  constructor(modules: ContainerNodeContext, options: ContainerNodeOptions) {
     this.modules = modules;
     this.name = options.name;
     this.serviceName = options.serviceName;
@@ -176,7 +176,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** SIGSTOP needs a shell and an init process in the container. */
-  get freezeMethods(): readonly FreezeHow[] {
+  get freezeMethods(): readonly FreezeMethod[] {
     return this.#canPause ? ['cgroup'] : [];
   }
 
@@ -195,7 +195,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return tunnelled ?? findPublishedEndpoint(info, port) ?? { host: this.address, port: numberOf(port) };
   }
 
-  inspect(): Promise<Inspection> {
+  inspect(): Promise<ContainerInspection> {
     return this.#container.inspect();
   }
 
@@ -207,7 +207,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return { state: isFrozen ? 'frozen' : 'running', life: State.StartedAt };
   }
 
-  async ask(_limitMs: number): Promise<Answer | null> {
+  async ask(_limitMs: number): Promise<PortReaction | null> {
     return null;
   }
 
@@ -329,7 +329,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** @returns when the lab asked; the engine needs some tens of milliseconds more */
-  freeze(how: FreezeHow = 'cgroup'): Promise<number> {
+  freeze(how: FreezeMethod = 'cgroup'): Promise<number> {
     return this.#serial.run(async () => {
       const at = Date.now();
       if (this.#state !== 'running') return at;
@@ -357,7 +357,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
         await this.kill();
         const holder = await this.modules.engine.container.dockerode.createContainer({
           Image: FAULTS_IMAGE,
-          Labels: labelsOf(this.modules.runId),
+          Labels: getRunLabels(this.modules.runId),
           HostConfig: { NetworkMode: network, CapDrop: ['ALL'], Init: true },
         });
         holders.push(holder);
@@ -372,7 +372,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
-  async hog(count: number): Promise<Hogs> {
+  async hog(count: number): Promise<CpuHogs> {
     const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
     const started = await this.inside(`for i in $(seq ${count}); do ${spin}; done`);
     const pids = started.split(/\s+/).filter((pid) => /^\d+$/.test(pid));
@@ -391,7 +391,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Replaces the container of a stopped node with one that has these changes. Named volumes stay. */
-  recreate(changes: Omit<Changes, 'name'>): Promise<void> {
+  recreate(changes: Omit<ContainerChanges, 'name'>): Promise<void> {
     return this.#serial.run(async () => {
       if (this.#isAbandoned) return;
       const original = await this.inspect();
@@ -499,7 +499,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return Date.now();
   }
 
-  async #catchUp({ isExpected = false } = {}): Promise<Inspection> {
+  async #catchUp({ isExpected = false } = {}): Promise<ContainerInspection> {
     const info = await this.inspect();
     const { State, RestartCount } = info;
     if (isRunning(State) && State.StartedAt === this.#info?.State.StartedAt) return info;
@@ -518,14 +518,14 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Starts the side container in the new namespace, and loads the rules that are in force. */
-  async #enter(info: Inspection, launchedAt: number): Promise<void> {
+  async #enter(info: ContainerInspection, launchedAt: number): Promise<void> {
     const { engine, runId, rules } = this.modules;
     const name = `${info.Name.slice(1)}-faults`;
     const sidecar = Promise.withResolvers<Sidecar>();
     this.#tunnel = await this.#openTunnel(info, sidecar.promise);
     [this.#info, this.#launchedAt] = [info, launchedAt];
     try {
-      sidecar.resolve(Sidecar.start(this.name, name, info, labelsOf(runId)));
+      sidecar.resolve(Sidecar.start(this.name, name, info, getRunLabels(runId)));
       this.#sidecar = await sidecar.promise;
     } catch (error) {
       this.#info = null;
@@ -551,7 +551,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
    * none of an internal network.
    * @param sidecar connections that arrive before it has started wait for it
    */
-  async #openTunnel(info: Inspection, sidecar: Promise<Sidecar>): Promise<Tunnel> {
+  async #openTunnel(info: ContainerInspection, sidecar: Promise<Sidecar>): Promise<Tunnel> {
     const tunnel = new Tunnel(async () => (await sidecar).startTunnelServer());
     // A server may treat the loopback differently from the address that its real clients use.
     const networks = Object.values(info.NetworkSettings.Networks ?? {});
@@ -576,13 +576,13 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 }
 
-function findPublishedEndpoint({ NetworkSettings }: Inspection, port: Port): Endpoint | undefined {
+function findPublishedEndpoint({ NetworkSettings }: ContainerInspection, port: Port): Endpoint | undefined {
   const published = NetworkSettings.Ports[isTcp(port) ? `${port}/tcp` : port]?.[0]?.HostPort;
   return published ? { host: '127.0.0.1', port: Number(published) } : undefined;
 }
 
 /** The engine also calls a container running while it waits to restart it. */
-function isRunning({ Running, Restarting }: Inspection['State']): boolean {
+function isRunning({ Running, Restarting }: ContainerInspection['State']): boolean {
   return Running && !Restarting;
 }
 

@@ -39,6 +39,11 @@ export class Shell {
     return this.#waiting.promise;
   }
 
+  /** Ends the shell. A command that still runs is rejected. */
+  close(): void {
+    this.#input.destroy();
+  }
+
   #heard(text: string): void {
     this.#text += text;
     const [output = '', end] = this.#text.split(`${this.#marker} `);

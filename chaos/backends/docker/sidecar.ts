@@ -6,10 +6,10 @@ import { readFileSync } from 'node:fs';
 import type { GenericContainer, StartedTestContainer } from 'testcontainers';
 import type { Endpoint } from '../../core/cluster.ts';
 import { isPodman } from './engine.ts';
-import type { Inspection } from './engine.ts';
+import type { ContainerInspection } from './engine.ts';
 import { FAULTS_IMAGE } from './image.ts';
 import { FaultError } from '../../core/fault.ts';
-import type { Reach } from '../matrix.ts';
+import type { ProbeReach } from '../matrix.ts';
 import { NODE_FLAGS, programFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
 import { getTunnelServerArguments } from '../proxy/tunnel.ts';
 import { parseTable, renderRemoval } from './nft.ts';
@@ -49,7 +49,7 @@ export class Sidecar {
   static async start(
     node: string,
     name: string,
-    { Id, State, ResolvConfPath }: Inspection,
+    { Id, State, ResolvConfPath }: ContainerInspection,
     labels: Readonly<Record<string, string>>,
   ): Promise<Sidecar> {
     const { getContainerRuntimeClient } = await import('testcontainers');
@@ -146,10 +146,10 @@ export class Sidecar {
   }
 
   /** Tries to connect to each, all at once, from the node's own address. */
-  async probe(targets: readonly Endpoint[], signal?: AbortSignal): Promise<readonly Reach[]> {
+  async probe(targets: readonly Endpoint[], signal?: AbortSignal): Promise<readonly ProbeReach[]> {
     const names = targets.map(({ host, port }) => `${host}:${port}`);
     const output = await this.#run(['perl', '-e', PROBE, '--', String(PROBE_SECONDS), ...names], signal);
-    return targets.length === 0 ? [] : (output.split('\n') as Reach[]);
+    return targets.length === 0 ? [] : (output.split('\n') as ProbeReach[]);
   }
 
   /** Gives the rules of UDP ports something to count. No service receives it. */

@@ -3,9 +3,9 @@ import { z } from 'zod';
 import { fits, HistoryUnreadableError } from './op.ts';
 import type { Op } from './op.ts';
 
-export type Outcome = Exclude<Op['type'], 'invoke'>;
+export type CallOutcome = Exclude<Op['type'], 'invoke'>;
 
-export interface Call<Input = unknown, Output = unknown, Ending extends Outcome = Outcome> {
+export interface Call<Input = unknown, Output = unknown, Ending extends CallOutcome = CallOutcome> {
   readonly process: number;
   readonly f: string;
   /** '': none */
@@ -22,7 +22,7 @@ export interface Call<Input = unknown, Output = unknown, Ending extends Outcome 
 }
 
 /** Pairs the operations of a history into calls. It keeps only those that are open. */
-export class Calls {
+export class CallTracker {
   readonly #open = new Map<number, Call>();
 
   /** the calls without a completion so far */
@@ -60,11 +60,11 @@ export interface CallType<Input, Output, Failure = null> {
   is(call: Call | null): call is Call<Input, Output, 'ok'> | Call<Input, Failure | null, 'fail' | 'info'>;
 }
 
-export type CallOf<Type> = Type extends { is(call: Call | null): call is infer One extends Call }
+export type InferCall<Type> = Type extends { is(call: Call | null): call is infer One extends Call }
   ? One
   : never;
 
-export function callType<Input, Output, Failure = null>(
+export function defineCall<Input, Output, Failure = null>(
   f: string,
   schemas: { input: z.ZodType<Input>; output: z.ZodType<Output>; failure?: z.ZodType<Failure> },
 ): CallType<Input, Output, Failure> {
@@ -72,14 +72,14 @@ export function callType<Input, Output, Failure = null>(
   const failure = schemas.failure?.nullable() ?? z.null();
   return {
     f,
-    is: (call): call is CallOf<CallType<Input, Output, Failure>> =>
+    is: (call): call is InferCall<CallType<Input, Output, Failure>> =>
       call?.f === f &&
       fits(input, call.input, f) &&
       fits(call.outcome === 'ok' ? output : failure, call.output, f),
   };
 }
 
-/** The inverse of `Calls`: the invocation, and the completion if there is one. */
+/** The inverse of `CallTracker`: the invocation, and the completion if there is one. */
 export function opsOf(call: Call): readonly Op[] {
   const { process, f, input, output, outcome, error, invokedAt, endedAt } = call;
   const node = call.node || undefined;

@@ -1,9 +1,9 @@
 /** The events that the lab itself records in the history of every run. */
 import { z } from 'zod';
-import { Effect, FaultSpec } from '../fault-spec.ts';
+import { FaultEffect, FaultSpec } from '../fault-spec.ts';
 import { Chapter } from '../nemesis/schedule.ts';
-import { eventType, LongText, nodeEventType, ShortText, Timestamp } from './op.ts';
-import { Claims, Exceptions } from './properties.ts';
+import { defineEvent, LongText, defineNodeEvent, ShortText, Timestamp } from './op.ts';
+import { RunClaims, Exceptions } from './properties.ts';
 
 const nodes = z.array(ShortText).max(10_000).readonly();
 const ms = z.number().min(0).max(1e9);
@@ -15,7 +15,7 @@ const measurement = { from: Timestamp, what: LongText, round: z.int().min(0) };
  * be gone · unproven: it may not have been in force. `nodes`: the nodes whose process, disk or clock it affects; empty
  * for a partition.
  */
-export const FAULT = eventType(
+export const FAULT_EVENT = defineEvent(
   'nemesis',
   'fault',
   z.strictObject({
@@ -23,15 +23,15 @@ export const FAULT = eventType(
     phase: z.enum(['begun', 'complete', 'unproven', 'lifting', 'lifted', 'gone']),
     spec: FaultSpec,
     label: z.string().max(200),
-    effect: Effect,
+    effect: FaultEffect,
     destroysState: z.boolean(),
     nodes,
   }),
 );
 
-export const LAB = {
+export const LAB_EVENTS = {
   /** the first operation */
-  run: eventType(
+  run: defineEvent(
     'lab',
     'run',
     z.strictObject({
@@ -41,20 +41,20 @@ export const LAB = {
       backend: ShortText,
       seed: z.int().min(0),
       nodes,
-      claims: Claims.optional(),
+      claims: RunClaims.optional(),
       exceptions: Exceptions.optional(),
     }),
   ),
   /** A chapter begins, or is skipped. */
-  chapter: eventType('lab', 'chapter', Chapter.omit({ settings: true })),
-  chapterEnd: eventType('lab', 'chapter-end', z.null()),
+  chapter: defineEvent('lab', 'chapter', Chapter.omit({ settings: true })),
+  chapterEnd: defineEvent('lab', 'chapter-end', z.null()),
   /**
    * steady: the cluster is healthy and the workloads run · healed: the last fault is lifted · recovered: it serves as
    * before · converged: the clients have stopped, and all nodes have one state
    */
-  mark: eventType('lab', 'mark', z.enum(['steady', 'healed', 'recovered', 'converged'])),
+  mark: defineEvent('lab', 'mark', z.enum(['steady', 'healed', 'recovered', 'converged'])),
   /** `ms` null: it never happened. `isStrict`: real nodes must meet this budget, and not only its generous limit */
-  measured: eventType(
+  measured: defineEvent(
     'lab',
     'measured',
     z.strictObject({
@@ -65,13 +65,17 @@ export const LAB = {
     }),
   ),
   /** something that has a budget but could not be measured, and why */
-  unmeasured: eventType('lab', 'unmeasured', z.strictObject({ ...measurement, why: LongText, budgetMs: ms })),
+  unmeasured: defineEvent(
+    'lab',
+    'unmeasured',
+    z.strictObject({ ...measurement, why: LongText, budgetMs: ms }),
+  ),
   /** a serving node exited unexpectedly; `said`: the end of its log; `exitCode` null: ended by a signal */
-  died: nodeEventType(
+  died: defineNodeEvent(
     'lab',
     'died',
     z.strictObject({ exitCode: z.int().nullable(), said: LongText, isExcused: z.literal(true).optional() }),
   ),
   /** a step exceeded its hard time limit, and the scenario ended here */
-  limit: eventType('lab', 'limit', z.strictObject({ what: LongText, limitMs: ms, seen: LongText })),
+  limit: defineEvent('lab', 'limit', z.strictObject({ what: LongText, limitMs: ms, seen: LongText })),
 };

@@ -7,7 +7,7 @@ import type { WriteStream } from 'node:fs';
 import { once } from 'node:events';
 import { MACHINE_TIME } from '../util/time.ts';
 import type { Time } from '../util/time.ts';
-import type { Outcome } from './call.ts';
+import type { CallOutcome } from './call.ts';
 import { TRUSTED_VALUES } from './op.ts';
 import type { Op } from './op.ts';
 
@@ -15,7 +15,7 @@ import type { Op } from './op.ts';
 export interface OpenCall {
   readonly invokedAt: number;
   /** Call it once. @param value JSON. @returns the time that is recorded */
-  readonly complete: (outcome: Outcome, value?: unknown, error?: string) => number;
+  readonly complete: (outcome: CallOutcome, value?: unknown, error?: string) => number;
 }
 
 export class History {

@@ -11,6 +11,6 @@ export function isRecovery(what: string): boolean {
 }
 
 /** The name without its node or fault: the same measurement elsewhere is one more sample of it. */
-export function seriesOf(what: string): string {
+export function getSeriesName(what: string): string {
   return what.replace(/^\S+(?= cut off → )/, 'a node').replace(/^fault \d+(?= healed → )/, 'fault N');
 }

@@ -2,7 +2,7 @@
  * An operation is one line of a history: something that a client, the nemesis or an observer did or saw. Checkers read
  * operations and nothing else. They stand in the order in which they were recorded, which may differ from their times.
  *
- * The shape is the same for all workloads. Each workload declares the values of its own operations with `eventType` and
+ * The shape is the same for all workloads. Each workload declares the values of its own operations with `defineEvent` and
  * `callType`, whose guards check a value against its schema. So a history from anywhere is safe to judge.
  *
  * @see https://github.com/jepsen-io/history
@@ -58,9 +58,9 @@ interface NodeOp<Value> extends Op<Value> {
   readonly node: string;
 }
 
-export type OpOf<Type> = Type extends EventType<infer Value, infer Node> ? Event<Value, Node> : never;
+export type InferOp<Type> = Type extends EventType<infer Value, infer Node> ? Event<Value, Node> : never;
 
-export function eventType<Value>(process: string, f: string, schema: z.ZodType<Value>): EventType<Value> {
+export function defineEvent<Value>(process: string, f: string, schema: z.ZodType<Value>): EventType<Value> {
   return {
     op: (value) => ({ process, type: 'info', f, value }),
     is: (op): op is Op<Value> => op.f === f && op.process === process && fits(schema, op.value, f),
@@ -68,12 +68,12 @@ export function eventType<Value>(process: string, f: string, schema: z.ZodType<V
 }
 
 /** For events that always name their node. */
-export function nodeEventType<Value>(
+export function defineNodeEvent<Value>(
   process: string,
   f: string,
   schema: z.ZodType<Value>,
 ): EventType<Value, [node: string]> {
-  const type = eventType(process, f, schema);
+  const type = defineEvent(process, f, schema);
   return {
     op: (value, node) => ({ ...type.op(value), node }),
     is: (op): op is NodeOp<Value> => type.is(op) && fits(ShortText, op.node, f),

@@ -6,8 +6,8 @@ import { HistoryUnreadableError, Op } from './op.ts';
 import { readHistory } from './read.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
 import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
-import { Calls } from './call.ts';
-import { LAB, FAULT } from './events.ts';
+import { CallTracker } from './call.ts';
+import { LAB_EVENTS, FAULT_EVENT } from './events.ts';
 
 const directory = newDirectory();
 
@@ -32,8 +32,11 @@ describe('a history', () => {
     const heard: Op[] = [];
     history.listen((op) => heard.push(op));
     history.invoke({ f: 'store.write', node: 'a', value: { key: 'ç\n"' } }).complete('ok', { acks: 1 });
-    history.add(FAULT.op({ id: 0, phase: 'begun', ...faultFacts({ kind: 'kill', nodes: ['a'] }) }), 12.34);
-    history.add(LAB.measured.op({ what: 'x', from: 0, ms: null, budgetMs: 5, round: 1 }));
+    history.add(
+      FAULT_EVENT.op({ id: 0, phase: 'begun', ...faultFacts({ kind: 'kill', nodes: ['a'] }) }),
+      12.34,
+    );
+    history.add(LAB_EVENTS.measured.op({ what: 'x', from: 0, ms: null, budgetMs: 5, round: 1 }));
     await history.close();
     expect(await linesOf(file)).toEqual(heard);
     expect(heard[2]?.time).toBe(12.3);
@@ -52,7 +55,7 @@ describe('a history', () => {
   });
 
   it('is paired into calls, of which an unended one has an unknown outcome', () => {
-    const calls = new Calls();
+    const calls = new CallTracker();
     const invocation = { process: 0, type: 'invoke', f: 'a.call', value: 1, time: 1 } as const;
     for (const process of [0, 1]) calls.add({ ...invocation, process });
     expect(calls.add({ ...invocation, type: 'ok', value: 2, time: 3 })).toMatchObject({

@@ -1,5 +1,5 @@
 /** Counts the calls of clients by outcome, and counts faults. */
-import { FAULT } from './events.ts';
+import { FAULT_EVENT } from './events.ts';
 import type { Op } from './op.ts';
 
 export class Tally {
@@ -11,7 +11,7 @@ export class Tally {
   }
 
   add(op: Op): void {
-    if (FAULT.is(op)) this.#faults.add(op.value.id);
+    if (FAULT_EVENT.is(op)) this.#faults.add(op.value.id);
     if (typeof op.process === 'number' && op.type !== 'invoke') this.counts[op.type] += 1;
   }
 }

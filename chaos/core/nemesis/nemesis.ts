@@ -9,17 +9,17 @@
  * @see Jepsen, src/jepsen/nemesis.clj
  */
 import { NodeStartError } from '../cluster.ts';
-import { evidenceOf, FaultError } from '../fault.ts';
+import { createEvidence, FaultError } from '../fault.ts';
 import type { Evidence } from '../fault.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
-import type { Lab } from '../lab.ts';
+import type { RunContext } from '../lab.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { poll } from '../util/poll.ts';
-import type { Action, Clients, Hold } from '../workload.ts';
+import type { Action, WorkloadClients, Hold } from '../workload.ts';
 import { withLeader } from './schedule.ts';
-import type { ActionStep, FaultStep, Step } from './schedule.ts';
-import type { OpOf } from '../history/op.ts';
-import { LAB, FAULT } from '../history/events.ts';
+import type { ScheduledAction, ScheduledFault, ScheduledStep } from './schedule.ts';
+import type { InferOp } from '../history/op.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../history/events.ts';
 
 export interface NemesisOptions {
   /** false: no proof probes the network between all nodes, which takes a second of processor time. Default true */
@@ -35,7 +35,7 @@ export interface NemesisOptions {
    */
   readonly survivesFailures?: boolean;
   /** gets all steps so far with their real times, so that the run can be replayed */
-  readonly played?: (steps: readonly Step[]) => void;
+  readonly played?: (steps: readonly ScheduledStep[]) => void;
 }
 
 /** The times of a step, from a caller that knows its whole round. */
@@ -49,7 +49,7 @@ export interface Plan {
 
 export interface ActiveFault {
   /** with the real leader in place of the planned one */
-  readonly step: FaultStep;
+  readonly step: ScheduledFault;
   /** how the backend does it */
   readonly means: string;
   /** on the history's clock; null: the injection failed, and `heal` says why */
@@ -92,17 +92,17 @@ const START_LIMIT_MS = 60_000;
 export class Nemesis {
   /** aborted at the first failure, or when the run is interrupted */
   readonly signal: AbortSignal;
-  readonly lab: Lab;
-  readonly #clients: readonly Clients[];
+  readonly lab: RunContext;
+  readonly #clients: readonly WorkloadClients[];
   readonly #options: NemesisOptions;
   readonly #failing = new AbortController();
   /** the steps that have not ended, each with what ends it */
   readonly #running = new Map<Promise<unknown>, () => void>();
-  readonly #played = new Map<number, Step>();
+  readonly #played = new Map<number, ScheduledStep>();
   #round: Round | null = null;
 
   /** @param clients they watch each fault, and say when the system has recovered */
-  constructor(lab: Lab, clients: readonly Clients[], options: NemesisOptions = {}) {
+  constructor(lab: RunContext, clients: readonly WorkloadClients[], options: NemesisOptions = {}) {
     this.lab = lab;
     this.#clients = clients;
     this.#options = options;
@@ -115,13 +115,13 @@ export class Nemesis {
   }
 
   /** @throws ScenarioUnsupportedError */
-  require(steps: readonly Step[]): void {
+  require(steps: readonly ScheduledStep[]): void {
     const reason = this.whyNot(steps);
     if (reason !== null) throw new ScenarioUnsupportedError(reason);
   }
 
   /** Why this cluster cannot play the steps; null: it can. */
-  whyNot(steps: readonly Step[]): string | null {
+  whyNot(steps: readonly ScheduledStep[]): string | null {
     const reasons = steps.map((step) =>
       step.do === 'fault' ? this.lab.faults.supports(step.spec) : this.#actionOf(step).whyNot,
     );
@@ -133,7 +133,7 @@ export class Nemesis {
    * @param step its id must be new. Without a plan, the first step of a round begins `at` ms after the last recovery
    * @throws ScenarioUnsupportedError, or the reason of `signal`
    */
-  async inject(step: FaultStep, plan?: Plan): Promise<ActiveFault> {
+  async inject(step: ScheduledFault, plan?: Plan): Promise<ActiveFault> {
     this.require([step]);
     const healing = Promise.withResolvers<void>();
     const begun = Promise.withResolvers<Begun>();
@@ -154,7 +154,7 @@ export class Nemesis {
   }
 
   /** Resolves when the action is over. @throws as `inject` */
-  perform(planned: ActionStep, plan: Plan): Promise<void> {
+  perform(planned: ScheduledAction, plan: Plan): Promise<void> {
     const round = this.#open();
     const performing = async (): Promise<void> => {
       const step = await this.#begin(round, planned, plan);
@@ -182,7 +182,7 @@ export class Nemesis {
 
   async #play(
     round: Round,
-    planned: FaultStep,
+    planned: ScheduledFault,
     plan: Plan | undefined,
     healing: Promise<void>,
     begun: (fault: Begun) => void,
@@ -193,8 +193,8 @@ export class Nemesis {
     const fault = faults.fault(spec);
     const facts = faults.describe(spec);
     const { nodes } = facts;
-    const mark = (phase: OpOf<typeof FAULT>['value']['phase'], at = history.now()): number =>
-      history.add(FAULT.op({ id, phase, ...facts }), at);
+    const mark = (phase: InferOp<typeof FAULT_EVENT>['value']['phase'], at = history.now()): number =>
+      history.add(FAULT_EVENT.op({ id, phase, ...facts }), at);
     const doubts: string[] = [];
     const record = (state: string, evidence: Evidence): void => {
       doubts.push(...evidence.checks.flatMap(({ claim, holds }) => (holds ? [] : claim)));
@@ -254,7 +254,7 @@ export class Nemesis {
         // Play on: a violation that the other steps find still counts, though this run cannot pass any more.
         if (begunAt === null) mark('begun', injectingAt);
         mark('unproven');
-        record('in effect', evidenceOf([{ claim: error.message, holds: false }], { count: 0, bytes: 0 }));
+        record('in effect', createEvidence([{ claim: error.message, holds: false }], { count: 0, bytes: 0 }));
       }
       // The history then says `lifted` only if it is true.
       if (this.#options.survivesFailures === true && begunAt !== null) return healAgain();
@@ -286,7 +286,7 @@ export class Nemesis {
   }
 
   /** Waits for the step's time. @returns the step with the real leader */
-  async #begin<S extends Step>(round: Round, planned: S, plan: Plan | undefined): Promise<S> {
+  async #begin<S extends ScheduledStep>(round: Round, planned: S, plan: Plan | undefined): Promise<S> {
     const { cluster, time } = this.lab;
     this.#record(planned, round, planned.at, planned.holdMs);
     await round.started;
@@ -306,7 +306,7 @@ export class Nemesis {
     if ((round.open -= 1) > 0) return false;
     const recover = async (): Promise<void> => {
       const healedAt = Math.max(round.healedAt, await round.started);
-      this.lab.history.add(LAB.mark.op('healed'), healedAt);
+      this.lab.history.add(LAB_EVENTS.mark.op('healed'), healedAt);
       for (const clients of this.#clients) await clients.recover?.(healedAt);
     };
     round.recovered.resolve(this.#track(recover()));
@@ -335,7 +335,7 @@ export class Nemesis {
     return work;
   }
 
-  #record(step: Step, { number: round }: Round, at: number, holdMs: number): void {
+  #record(step: ScheduledStep, { number: round }: Round, at: number, holdMs: number): void {
     if (this.#options.played === undefined) return;
     this.#played.set(step.id, {
       ...step,
@@ -346,7 +346,7 @@ export class Nemesis {
     this.#options.played([...this.#played.values()]);
   }
 
-  #actionOf(step: ActionStep): Action {
+  #actionOf(step: ScheduledAction): Action {
     const [action] = this.#clients.flatMap((clients) => clients.action?.(step) ?? []);
     if (action === undefined) throw new ScenarioUnsupportedError(`this run has no step ${step.action}`);
     return action;

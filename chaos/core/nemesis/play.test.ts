@@ -14,18 +14,18 @@ import type { Time } from '../util/time.ts';
 import { seeded } from '../util/seeded.ts';
 import { LATTICE } from '../../../gate/target.ts';
 import { runClients } from '../workload.ts';
-import type { Clients } from '../workload.ts';
+import type { WorkloadClients } from '../workload.ts';
 import { Secrets } from '../util/secrets.ts';
 import { Nemesis } from './nemesis.ts';
 import { play } from './play.ts';
-import type { Step } from './schedule.ts';
+import type { ScheduledStep } from './schedule.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
 import type { Op } from '../history/op.ts';
-import { LAB, FAULT } from '../history/events.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../history/events.ts';
 import { OBSERVED } from '../../../gate/observations.ts';
 import type { FaultSpec } from '../fault-spec.ts';
 
-function kill(id: number, at: number, holdMs: number): Step {
+function kill(id: number, at: number, holdMs: number): ScheduledStep {
   return { id, at, holdMs, do: 'fault', spec: { kind: 'kill', nodes: ['node1'] } };
 }
 
@@ -35,9 +35,9 @@ interface Played {
 }
 
 async function played(
-  steps: readonly Step[],
+  steps: readonly ScheduledStep[],
   faultOf: (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
-  { leader, ...more }: Clients & Pick<Cluster, 'leader'> = {},
+  { leader, ...more }: WorkloadClients & Pick<Cluster, 'leader'> = {},
 ): Promise<Played> {
   const cluster = withFaults(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
   const real = { fault: cluster.fault.bind(cluster), time: cluster.time };
@@ -72,7 +72,7 @@ async function played(
 
 /** What faults did, in the order in which they did it. */
 function phases(lines: readonly Op[]): readonly string[] {
-  return lines.flatMap((op) => (FAULT.is(op) ? [`#${op.value.id} ${op.value.phase}`] : []));
+  return lines.flatMap((op) => (FAULT_EVENT.is(op) ? [`#${op.value.id} ${op.value.phase}`] : []));
 }
 
 describe('a schedule is played', () => {
@@ -110,7 +110,7 @@ describe('a schedule is played', () => {
     };
     const { lines, proofs } = await played([kill(0, 500, 1_000), kill(1, 2_500, 1_000)], failsOnce);
     expect(phases(lines).slice(0, 4)).toEqual(['#0 begun', '#0 unproven', '#0 lifted', '#0 gone']);
-    const [begun, unproven] = lines.filter(FAULT.is).map(({ time }) => time);
+    const [begun, unproven] = lines.filter(FAULT_EVENT.is).map(({ time }) => time);
     expect((unproven ?? 0) - (begun ?? 0)).toBeCloseTo(700, 0);
     expect(phases(lines)).toContain('#1 complete');
     expect(proofs[0]).toMatchObject({
@@ -129,7 +129,7 @@ describe('a schedule is played', () => {
       };
       return { ...fault, inject };
     };
-    const inner: Step = {
+    const inner: ScheduledStep = {
       id: 1,
       at: 600,
       holdMs: 100,
@@ -151,26 +151,28 @@ describe('a schedule is played', () => {
 
   it('round by round, each after the recovery from the one before', async () => {
     const { lines } = await played([kill(0, 500, 1_000), { ...kill(1, 500, 1_000), round: 2 }]);
-    const recoveredAt = lines.find((op) => LAB.mark.is(op) && op.value === 'recovered')?.time ?? NaN;
-    const begunAt = lines.find((op) => FAULT.is(op) && op.value.id === 1)?.time;
+    const recoveredAt = lines.find((op) => LAB_EVENTS.mark.is(op) && op.value === 'recovered')?.time ?? NaN;
+    const begunAt = lines.find((op) => FAULT_EVENT.is(op) && op.value.id === 1)?.time;
     expect(begunAt).toBeGreaterThanOrEqual(recoveredAt + 500);
   });
 
   it('on whoever leads at the moment of a step', async () => {
-    const follower: Step = { ...kill(1, 500, 1_000), round: 2, leader: 'node2' };
+    const follower: ScheduledStep = { ...kill(1, 500, 1_000), round: 2, leader: 'node2' };
     const leaders = ['node3', 'node1'];
     const leader = async (): Promise<string> => leaders.shift() ?? '';
     const { lines } = await played([{ ...kill(0, 500, 1_000), leader: 'node1' }, follower], undefined, {
       leader,
     });
-    const killed = lines.flatMap((op) => (FAULT.is(op) && op.value.phase === 'begun' ? op.value.nodes : []));
+    const killed = lines.flatMap((op) =>
+      FAULT_EVENT.is(op) && op.value.phase === 'begun' ? op.value.nodes : [],
+    );
     expect(killed).toEqual(['node3', 'node2']);
   });
 
   it('with a fault in force until the clients and the steps within it are done', async () => {
     const spec = { kind: 'partition', grudges: isolate(NODES, 'node1'), how: 'drop' } as const;
-    const cut: Step = { id: 0, at: 0, holdMs: 2_000, do: 'fault', spec };
-    const watch: Clients['watch'] = ({ id }) => ({ inForce: ({ hold }) => hold(id === 1 ? 10 : 1) });
+    const cut: ScheduledStep = { id: 0, at: 0, holdMs: 2_000, do: 'fault', spec };
+    const watch: WorkloadClients['watch'] = ({ id }) => ({ inForce: ({ hold }) => hold(id === 1 ? 10 : 1) });
     const { lines } = await played([cut, kill(1, 500, 1_000)], undefined, { watch });
     const order = phases(lines);
     expect(order.indexOf('#0 lifting')).toBeGreaterThan(order.indexOf('#1 gone'));
@@ -185,7 +187,13 @@ describe('a schedule is played', () => {
   });
 
   it('not at all where the backend cannot do one of its faults', async () => {
-    const dns: Step = { id: 0, at: 0, holdMs: 1, do: 'fault', spec: { kind: 'dns', nodes: ['node1'] } };
+    const dns: ScheduledStep = {
+      id: 0,
+      at: 0,
+      holdMs: 1,
+      do: 'fault',
+      spec: { kind: 'dns', nodes: ['node1'] },
+    };
     await expect(played([dns])).rejects.toThrow(ScenarioUnsupportedError);
   });
 });

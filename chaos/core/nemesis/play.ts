@@ -1,17 +1,17 @@
 /** Plays the steps of a schedule with the nemesis: each at its time, round after round. */
-import { LAB } from '../history/events.ts';
+import { LAB_EVENTS } from '../history/events.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
-import type { Clients, Hold } from '../workload.ts';
+import type { WorkloadClients, Hold } from '../workload.ts';
 import type { Nemesis, Plan } from './nemesis.ts';
 import { endOf, roundsOf } from './schedule.ts';
-import type { Schedule, Step } from './schedule.ts';
+import type { Schedule, ScheduledStep } from './schedule.ts';
 
 const LOOK_MS = 250;
 /** The effects of a fault last this much longer. Within this time of another fault, nothing is probed or measured. */
 const AFTERMATH_MS = 3_000;
 
 /** Resolves when every fault is gone and the system has recovered. @throws as `Nemesis.inject` */
-export async function play(nemesis: Nemesis, steps: readonly Step[]): Promise<void> {
+export async function play(nemesis: Nemesis, steps: readonly ScheduledStep[]): Promise<void> {
   nemesis.require(steps);
   for (const round of roundsOf({ steps })) {
     await nemesis.recover();
@@ -23,7 +23,7 @@ export async function play(nemesis: Nemesis, steps: readonly Step[]): Promise<vo
 /** Plays each chapter that the cluster supports. @throws as `play`; ScenarioUnsupportedError if it supports none */
 export async function playChapters(
   nemesis: Nemesis,
-  clients: readonly Clients[],
+  clients: readonly WorkloadClients[],
   { chapters = [], steps }: Schedule,
 ): Promise<void> {
   const { history, progress } = nemesis.lab;
@@ -38,29 +38,29 @@ export async function playChapters(
     throw new ScenarioUnsupportedError(why);
   for (const [i, { chapter, own }] of planned.entries()) {
     const { settings: _, ...told } = chapter;
-    history.add(LAB.chapter.op(told));
+    history.add(LAB_EVENTS.chapter.op(told));
     progress(`chapter ${i + 1}/${planned.length} ${told.name}${told.skipped ? ' is skipped' : ''}`);
     if (told.skipped === undefined) {
       for (const one of clients) await one.beginChapter?.(chapter);
       await play(nemesis, own);
       for (const one of clients.toReversed()) await one.endChapter?.();
     }
-    history.add(LAB.chapterEnd.op(null));
+    history.add(LAB_EVENTS.chapterEnd.op(null));
   }
 }
 
-async function playRound(nemesis: Nemesis, steps: readonly Step[]): Promise<void> {
+async function playRound(nemesis: Nemesis, steps: readonly ScheduledStep[]): Promise<void> {
   const { history, time } = nemesis.lab;
   const startedAt = history.now();
-  const performed = new Map<Step, Promise<unknown>>();
+  const performed = new Map<ScheduledStep, Promise<unknown>>();
   const inForce = new Map(steps.map((step) => [step, Promise.withResolvers<void>()]));
   const until = async (at: number): Promise<void> => {
     for (nemesis.signal.throwIfAborted(); history.now() < at; nemesis.signal.throwIfAborted())
       await time.wait(Math.min(at - history.now(), LOOK_MS));
   };
-  const ended = async (isMeant: (other: Step) => boolean): Promise<void> =>
+  const ended = async (isMeant: (other: ScheduledStep) => boolean): Promise<void> =>
     void (await Promise.all(steps.filter(isMeant).map(async (other) => performed.get(other))));
-  const planOf = (step: Step): Plan => ({
+  const planOf = (step: ScheduledStep): Plan => ({
     isAlone: !steps.some((other) => other !== step && isNear(other, step)),
     begins: async () => {
       await until(startedAt + step.at);
@@ -91,7 +91,7 @@ async function playRound(nemesis: Nemesis, steps: readonly Step[]): Promise<void
   nemesis.signal.throwIfAborted();
 }
 
-function isNear(other: Step, step: Step): boolean {
+function isNear(other: ScheduledStep, step: ScheduledStep): boolean {
   return (
     other.do === 'fault' && other.at <= endOf(step) + AFTERMATH_MS && endOf(other) + AFTERMATH_MS >= step.at
   );

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import { FaultSpec, NODES_MAX } from '../fault-spec.ts';
-import { Claims, Exceptions } from '../history/properties.ts';
+import { RunClaims, Exceptions } from '../history/properties.ts';
 import { Name } from '../util/files.ts';
 
 /** A day. */
@@ -26,20 +26,20 @@ const when = {
   /** The step is planned as if this node were the leader. At run time, it changes places with the real one. */
   leader: z.string().max(100).optional(),
 };
-export const Step = z.discriminatedUnion('do', [
+export const ScheduledStep = z.discriminatedUnion('do', [
   z.strictObject({ ...when, do: z.literal('fault'), spec: FaultSpec }).readonly(),
   /** a step that the target's driver performs, such as a command of an operator */
   z.strictObject({ ...when, do: z.literal('action'), action: Name, nodes, fields }).readonly(),
 ]);
-export type Step = z.infer<typeof Step>;
-export type FaultStep = Extract<Step, { readonly do: 'fault' }>;
-export type ActionStep = Extract<Step, { readonly do: 'action' }>;
+export type ScheduledStep = z.infer<typeof ScheduledStep>;
+export type ScheduledFault = Extract<ScheduledStep, { readonly do: 'fault' }>;
+export type ScheduledAction = Extract<ScheduledStep, { readonly do: 'action' }>;
 
 /** A scenario that is played as a part of a longer history. */
 export const Chapter = z.strictObject({
   name: Name,
   says: z.string().max(1_000),
-  claims: Claims,
+  claims: RunClaims,
   settings: fields,
   /** why this cluster cannot play it */
   skipped: z.string().max(2_000).optional(),
@@ -53,23 +53,23 @@ export const Schedule = z
     nodes,
     /** the target's own fields of the scenario, such as the pace of its clients */
     settings: fields,
-    claims: Claims,
+    claims: RunClaims,
     exceptions: Exceptions,
     /** in their order; each step then names one */
     chapters: z.array(Chapter).max(1_000).readonly().optional(),
     /** by round and time */
-    steps: z.array(Step).max(STEPS_MAX).readonly(),
+    steps: z.array(ScheduledStep).max(STEPS_MAX).readonly(),
   })
   .readonly();
 export type Schedule = z.infer<typeof Schedule>;
 
 /** The steps of each round, in their order. A schedule without steps has one empty round. */
-export function roundsOf({ steps }: Pick<Schedule, 'steps'>): readonly (readonly Step[])[] {
+export function roundsOf({ steps }: Pick<Schedule, 'steps'>): readonly (readonly ScheduledStep[])[] {
   const rounds = [...Map.groupBy(steps, ({ round = 1 }) => round)].toSorted(([a], [b]) => a - b);
   return rounds.length === 0 ? [[]] : rounds.map(([, own]) => own);
 }
 
-export function endOf({ at, holdMs }: Pick<Step, 'at' | 'holdMs'>): number {
+export function endOf({ at, holdMs }: Pick<ScheduledStep, 'at' | 'holdMs'>): number {
   return at + holdMs;
 }
 
@@ -78,7 +78,7 @@ export function specsOf({ steps }: Pick<Schedule, 'steps'>): readonly FaultSpec[
 }
 
 /** The step after its planned leader and the real one have changed places. */
-export function withLeader(step: Step, leader: string): Step {
+export function withLeader(step: ScheduledStep, leader: string): ScheduledStep {
   const planned = step.leader ?? leader;
   const swap = (node: string): string => (node === planned ? leader : node === leader ? planned : node);
   if (step.do === 'action') return { ...step, nodes: step.nodes.map(swap) };

@@ -1,4 +1,4 @@
-import { FAULT, LAB } from '../history/events.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../history/events.ts';
 import { CheckerSet } from '../checker.ts';
 import { staysUp } from '../stays-up.ts';
 import { Diagnosing, diagnosisLines, lastWordsIn } from './diagnosis.ts';
@@ -41,7 +41,7 @@ it('names the first error since the fault, the new kinds of line, and the reason
 
 it('counts and shows a death that the target excuses', () => {
   const checkers = new CheckerSet([staysUp], ['api']);
-  checkers.add({ ...LAB.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 1 });
+  checkers.add({ ...LAB_EVENTS.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 1 });
   expect(checkers.verdicts()).toMatchObject([
     { verdict: 'pass', detail: expect.stringContaining('api 1 ×') },
   ]);
@@ -57,7 +57,7 @@ function diagnosed(logs: Readonly<Record<string, string>>) {
   const failed = (time: number, error: string) =>
     ({ process: 1, type: 'info', f: 'shop.buy', value: null, time, error }) as const;
   const spec = { kind: 'link', nodes: ['db'], from: ['api'] };
-  const fault = FAULT.op({
+  const fault = FAULT_EVENT.op({
     id: 0,
     phase: 'begun',
     spec,
@@ -66,7 +66,7 @@ function diagnosed(logs: Readonly<Record<string, string>>) {
     destroysState: false,
     nodes: ['db'],
   });
-  const death = { ...LAB.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 13 };
+  const death = { ...LAB_EVENTS.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 13 };
   for (const op of [
     failed(1, 'early'),
     { ...fault, time: 10 },

@@ -3,7 +3,7 @@
  * No verdict depends on it. Lines are of one kind if they differ only in words with digits.
  */
 import type { Cluster } from '../cluster.ts';
-import { FAULT, LAB } from '../history/events.ts';
+import { FAULT_EVENT, LAB_EVENTS } from '../history/events.ts';
 import type { Op } from '../history/op.ts';
 import type { Diagnosis } from './results.ts';
 
@@ -25,8 +25,8 @@ export class Diagnosing {
   add(op: Op): void {
     if (typeof op.process === 'number' && op.error !== undefined && op.time >= this.#faultAt)
       count(this.#failedCalls, `${op.f}: ${op.error}`, op.time);
-    if (LAB.died.is(op)) this.#deaths.push(op.node);
-    if (!FAULT.is(op) || op.value.phase !== 'begun') return;
+    if (LAB_EVENTS.died.is(op)) this.#deaths.push(op.node);
+    if (!FAULT_EVENT.is(op) || op.value.phase !== 'begun') return;
     const { spec, nodes } = op.value;
     this.#faultAt = Math.min(this.#faultAt, op.time);
     if (spec.kind === 'link')

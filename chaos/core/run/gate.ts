@@ -10,7 +10,7 @@ import type { Scenario } from '../scenario/scenario.ts';
 import { gateOn } from '../target.ts';
 import type { GateEntry } from '../target.ts';
 import { isInterrupted } from '../util/interrupt.ts';
-import { checkersOf } from './judgement.ts';
+import { listCheckers } from './judgement.ts';
 import { failedChapters, GATE_VERSION, scenariosIn, toldByGate } from './results.ts';
 import type { Attempt, Gate, GateResults, GateScope, Run } from './results.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
@@ -152,7 +152,7 @@ export async function runGate(options: GateOptions, { run, observer }: GateModul
     environment: (isCutOff && attempts[0]?.results.environment) || (await target.environment(backend)),
   };
   writeJson(directory, FILES.results, results);
-  const checkers = [...new Set(target.gate.flatMap(({ scenario }) => checkersOf(target, scenario)))];
+  const checkers = [...new Set(target.gate.flatMap(({ scenario }) => listCheckers(target, scenario)))];
   const plannedCount = entries.flatMap(({ parts }) => parts).length;
   return { results, attempts, plannedCount, target, checkers, directory };
 }

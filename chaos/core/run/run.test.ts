@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../../test/support/directory.ts';
-import { judged } from '../checker.ts';
+import { createFinding } from '../checker.ts';
 import type { Checker } from '../checker.ts';
 import { FaultError } from '../fault.ts';
 import { SCENARIOS } from '../../../gate/scenarios/index.ts';
@@ -33,7 +33,10 @@ describe('a run that the lab cannot finish', () => {
   const broken: Checker = {
     name: 'broken',
     claim: 'it holds',
-    begin: () => ({ add: () => undefined, verdict: () => judged([{ what: 'no', at: 1, node: null }], '') }),
+    begin: () => ({
+      add: () => undefined,
+      verdict: () => createFinding([{ what: 'no', at: 1, node: null }], ''),
+    }),
   };
 
   it('fails if any checker has seen a violation', async () => {

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { History } from '../history/history.ts';
 import { BackendUnavailableError, NodeStartError } from '../cluster.ts';
 import type { CloseReport, Cluster, LabBackend, Preparation } from '../cluster.ts';
-import { injectorOf } from '../fault-kind.ts';
+import { createInjector } from '../fault-kind.ts';
 import { FaultError, FaultUnsupportedError } from '../fault.ts';
 import { isInterrupted, UncaughtError } from '../util/interrupt.ts';
 import { poll } from '../util/poll.ts';
@@ -15,13 +15,13 @@ import { Secrets } from '../util/secrets.ts';
 import { seeded } from '../util/seeded.ts';
 import { MACHINE_TIME } from '../util/time.ts';
 import { runClients } from '../workload.ts';
-import type { Clients } from '../workload.ts';
+import type { WorkloadClients } from '../workload.ts';
 import { Nemesis } from '../nemesis/nemesis.ts';
 import { play, playChapters } from '../nemesis/play.ts';
 import { specsOf } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import { LimitExceededError, NotSteadyError, ScenarioUnsupportedError } from '../lab.ts';
-import type { Lab, Measurement } from '../lab.ts';
+import type { RunContext, Measurement } from '../lab.ts';
 import { VERSION } from './results.ts';
 import type { EvidenceFile, RunPlan, Proof, Results, Run } from './results.ts';
 import { abortOf } from './abort.ts';
@@ -33,7 +33,7 @@ import { unprovenOf, verdictOf } from './verdict.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
 import type { Opened, Target } from '../target.ts';
 import type { Op } from '../history/op.ts';
-import { LAB } from '../history/events.ts';
+import { LAB_EVENTS } from '../history/events.ts';
 
 export interface RunOptions {
   readonly target: Target;
@@ -56,7 +56,7 @@ export interface RunOptions {
   /** What the cluster must be ready for besides the scenario's steps, usually the faults that `act` may inject. */
   readonly preparation?: Preparation;
   /** Runs in place of the scenario's steps. Faults that it leaves in force are healed. */
-  readonly act?: (nemesis: Nemesis, clients: readonly Clients[]) => Promise<void>;
+  readonly act?: (nemesis: Nemesis, clients: readonly WorkloadClients[]) => Promise<void>;
 }
 
 /** The engine may report the end of a container later than the node's first failed answer. */
@@ -175,7 +175,7 @@ class Running {
     const [history, runId] = [this.#history, this.#runId];
     const { claims, exceptions } = scenario;
     const about = { runId, scenario: scenario.name, backend, seed, nodes: this.#nodes, claims, exceptions };
-    history.add(LAB.run.op({ version: 2, ...about }), 0);
+    history.add(LAB_EVENTS.run.op({ version: 2, ...about }), 0);
     const planned = scheduleOf(this.#options);
     const { preparation = { faults: [] } } = this.#options;
     const opening = target.open({
@@ -189,7 +189,7 @@ class Running {
       died: ({ node, ...death }) => {
         this.#hasDeath ||= death.isExcused !== true;
         progress(`${node} ended by itself`);
-        history.add(LAB.died.op({ ...death, said: this.#secrets.redact(death.said) }, node));
+        history.add(LAB_EVENTS.died.op({ ...death, said: this.#secrets.redact(death.said) }, node));
       },
       secrets: this.#secrets,
       keepLogs: (started) => this.#keepLogs(started),
@@ -199,10 +199,10 @@ class Running {
     this.#opened = await opening.finally(() => this.#writeRunPlan(planned));
     const { cluster } = this.#opened;
     if (cluster.time !== undefined) history.goBy(cluster.time);
-    const faults = injectorOf(target.faults, cluster);
+    const faults = createInjector(target.faults, cluster);
     const schedule = scheduleOf(this.#options, faults.supports);
     this.#writeRunPlan(schedule);
-    const lab: Lab = {
+    const lab: RunContext = {
       cluster,
       faults,
       history,
@@ -261,11 +261,14 @@ class Running {
     if (ms < 0) {
       progress(`not measured, the new state was there before its cause: ${what}`);
       const why = 'the new state was there before its cause';
-      if (budgetMs !== null) this.#history.add(LAB.unmeasured.op({ from, what, why, budgetMs, round }));
+      if (budgetMs !== null)
+        this.#history.add(LAB_EVENTS.unmeasured.op({ from, what, why, budgetMs, round }));
       return;
     }
     const strict = strictTiming && { isStrict: true as const };
-    this.#history.add(LAB.measured.op({ ...measurement, ...strict, ms: Number.isFinite(ms) ? ms : null }));
+    this.#history.add(
+      LAB_EVENTS.measured.op({ ...measurement, ...strict, ms: Number.isFinite(ms) ? ms : null }),
+    );
   }
 
   /** Records why the run ended before its end: the system is to blame, or the lab had to abort. */
@@ -275,7 +278,9 @@ class Running {
       void this.#aborts.push(abortOf(kind, what));
     if (error instanceof LimitExceededError) {
       const { what, limitMs, seen } = error;
-      return void this.#history.add(LAB.limit.op({ what, limitMs, seen: this.#secrets.redactAll(seen) }));
+      return void this.#history.add(
+        LAB_EVENTS.limit.op({ what, limitMs, seen: this.#secrets.redactAll(seen) }),
+      );
     }
     if (error instanceof ScenarioUnsupportedError) return add('unsupported', error.why);
     if (error instanceof FaultUnsupportedError)

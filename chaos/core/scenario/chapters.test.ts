@@ -6,9 +6,9 @@ import { LATTICE } from '../../../gate/target.ts';
 import { judgeAgain } from '../../pack/judge-again.ts';
 import { renderGateOutcome } from '../../report/gate-outcome.ts';
 import { runAndReport } from '../../report/write.ts';
-import { judged } from '../checker.ts';
+import { createFinding } from '../checker.ts';
 import type { Checker, Violation } from '../checker.ts';
-import { FAULT } from '../history/events.ts';
+import { FAULT_EVENT } from '../history/events.ts';
 import { gateOn } from '../target.ts';
 import { runGate, runsOf } from '../run/gate.ts';
 import type { GateOptions } from '../run/gate.ts';
@@ -16,7 +16,7 @@ import { scheduleOf } from '../run/run.ts';
 import type { Target } from '../target.ts';
 import { inChapters } from './chapters.ts';
 import type { Scenario } from './scenario.ts';
-import { scheduled } from './scheduled.ts';
+import { defineScenario } from './scheduled.ts';
 
 const noKills: Checker = {
   name: 'no-kills',
@@ -27,11 +27,11 @@ const noKills: Checker = {
     return {
       add: (op) =>
         void (
-          FAULT.is(op) &&
+          FAULT_EVENT.is(op) &&
           op.value.spec.kind === 'kill' &&
           kills.push({ what: 'a kill', at: op.time, node: null })
         ),
-      verdict: () => judged(kills, 'seen'),
+      verdict: () => createFinding(kills, 'seen'),
     };
   },
 };
@@ -39,7 +39,7 @@ const timeless: Checker = {
   ...noKills,
   begin: () => ({
     add: () => undefined,
-    verdict: () => judged([{ what: 'a kill', at: null, node: null }], 'seen'),
+    verdict: () => createFinding([{ what: 'a kill', at: null, node: null }], 'seen'),
   }),
 };
 const CLAIMED = { 'no-kills': true } as const;
@@ -136,10 +136,10 @@ it.each([1, 2, 3, 7, 50])('puts each scenario of the gate into exactly one of %i
 });
 
 function chapter(name: string, kind: string, claims = {}): Scenario {
-  const steps: Parameters<typeof scheduled>[0]['steps'] = ({ nodes }) => [
+  const steps: Parameters<typeof defineScenario>[0]['steps'] = ({ nodes }) => [
     { at: 0, holdMs: 200, spec: { kind, nodes: nodes.slice(0, 1) } },
   ];
-  return scheduled({ name, says: name, claims, steps });
+  return defineScenario({ name, says: name, claims, steps });
 }
 
 /** The lattice's clients, judged only by the lab's own checkers and `no-kills`. */

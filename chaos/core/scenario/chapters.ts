@@ -5,7 +5,7 @@
 import { crc32 } from 'node:zlib';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { roundsOf } from '../nemesis/schedule.ts';
-import type { Chapter, Step } from '../nemesis/schedule.ts';
+import type { Chapter, ScheduledStep } from '../nemesis/schedule.ts';
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
 /** @param chapters at least one. The cluster is opened with the settings of the first */
@@ -36,7 +36,10 @@ export function inChapters(name: string, chapters: readonly Scenario[]): Scenari
 }
 
 /** The seed depends on the name: chapters hit different nodes, and a chapter hits the same ones when it is alone. */
-function planOf(scenario: Scenario, options: ScheduleOptions): { chapter: Chapter; steps: readonly Step[] } {
+function planOf(
+  scenario: Scenario,
+  options: ScheduleOptions,
+): { chapter: Chapter; steps: readonly ScheduledStep[] } {
   const { name, says, claims } = scenario;
   try {
     const { settings, steps } = scenario.schedule({ ...options, seed: crc32(name, options.seed) });

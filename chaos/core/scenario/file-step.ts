@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { describeUnknownKeys, Duration } from '../util/files.ts';
 import type { Layout } from './scenario.ts';
-import type { PlanContext, Planned } from './scheduled.ts';
+import type { PlanContext, PlannedStep } from './scheduled.ts';
 import { problemOfWho, select, Who } from './selectors.ts';
 import type { Verb } from './verb.ts';
 
@@ -67,7 +67,7 @@ export function fileStep(verbs: ReadonlyMap<string, Verb>, layout: Layout): z.Zo
 }
 
 /** A step with `after` begins a new round. @throws ScenarioUnsupportedError */
-export function plannedOf(steps: readonly FileStep[], context: PlanContext): readonly Planned[] {
+export function plannedOf(steps: readonly FileStep[], context: PlanContext): readonly PlannedStep[] {
   let round = 1;
   return steps.flatMap(({ verb, who, fields, at, after = AFTER_MS, for: holdMs, times, every }) =>
     Array.from({ length: times }, () => select(who, context))
@@ -82,7 +82,7 @@ export function plannedOf(steps: readonly FileStep[], context: PlanContext): rea
 
 function* problemsOf(step: FileStep, layout: Layout): Generator<string> {
   const { verb, who, fields, at, after, times, every } = step;
-  const strange = problemOfWho(who, layout) ?? verb.problemOf?.(fields, layout) ?? null;
+  const strange = problemOfWho(who, layout) ?? verb.findProblem?.(fields, layout) ?? null;
   if (strange !== null) yield strange;
   for (const role of (fields['ports'] ?? []) as readonly string[])
     if (!layout.ports.includes(role))

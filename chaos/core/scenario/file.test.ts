@@ -3,13 +3,13 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
 import { LATTICE_SCHEMA } from '../../../gate/schema.ts';
-import { checkersOf } from '../run/judgement.ts';
+import { listCheckers } from '../run/judgement.ts';
 import { verbsOf } from './verbs.ts';
 import { BadFileError } from '../util/files.ts';
 import { Schedule, withLeader } from '../nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { readOwnScenario, SCENARIOS } from '../../../gate/scenarios/index.ts';
-import { namedBy } from '../fault-spec.ts';
+import { getNamedNodes } from '../fault-spec.ts';
 import type { Scenario } from './scenario.ts';
 
 const NODES = ['node1', 'node2', 'node3', 'node4', 'node5'];
@@ -24,7 +24,7 @@ describe('a scenario file', () => {
       { at: 500, holdMs: 6_000, spec: { kind: 'partition' } },
       { at: 1_500, holdMs: 3_000, spec: { kind: 'freeze', nodes: [expect.any(String)] } },
     ]);
-    expect(checkersOf(LATTICE_SCHEMA, scenario).map(({ name }) => name)).toEqual(
+    expect(listCheckers(LATTICE_SCHEMA, scenario).map(({ name }) => name)).toEqual(
       expect.arrayContaining(['no-lost-writes', 'availability', 'budgets', 'conflicts-surfaced']),
     );
   });
@@ -84,7 +84,7 @@ describe('a scenario file', () => {
     const [planned] = stepsOf(withStep(`kill: ${who}`));
     for (const leader of NODES) {
       const step = planned && withLeader(planned, leader);
-      const nodes = step?.do === 'fault' ? namedBy(step.spec) : [];
+      const nodes = step?.do === 'fault' ? getNamedNodes(step.spec) : [];
       expect([new Set(nodes).size, nodes.includes(leader)]).toEqual([count, hasLeader]);
     }
   });
@@ -105,7 +105,7 @@ describe('a scenario file', () => {
     expect(() => read(`${mild}except: { stays-up: it crashes }`)).toThrow(/:3: except: Unrecognized key/);
     const scenario = read(`${mild}except: { no-lost-writes: the disk is lost }`);
     expect(scenario.exceptions).toEqual({ 'no-lost-writes': 'the disk is lost' });
-    expect(checkersOf(LATTICE_SCHEMA, scenario).map(({ name }) => name)).not.toContain('no-lost-writes');
+    expect(listCheckers(LATTICE_SCHEMA, scenario).map(({ name }) => name)).not.toContain('no-lost-writes');
   });
 
   it('cannot take the name of one of ours', () => {

@@ -4,7 +4,7 @@
  * @see docs/reference/scenarios.md
  */
 import { z } from 'zod';
-import type { Claims, Properties } from '../history/properties.ts';
+import type { RunClaims, Properties } from '../history/properties.ts';
 import { Name, parseText, parseValue, readText } from '../util/files.ts';
 import { roundsOf, STEPS_MAX } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
@@ -13,9 +13,9 @@ import { fileStep, plannedOf, schemaOf } from './file-step.ts';
 import type { FileStep } from './file-step.ts';
 import type { Layout, Scenario } from './scenario.ts';
 import type { TargetSchema } from './target-schema.ts';
-import { scheduled } from './scheduled.ts';
-import type { Scheduled } from './scheduled.ts';
-import type { Workload } from '../workload.ts';
+import { defineScenario } from './scheduled.ts';
+import type { ScenarioDefinition } from './scheduled.ts';
+import type { TargetWorkload } from '../workload.ts';
 import { verbsOf } from './verbs.ts';
 
 /** `claims` and `except` as a file has them. */
@@ -25,7 +25,7 @@ export interface Stated {
 }
 
 /** What the file says, before it becomes a scenario. */
-export interface ScenarioFile extends Stated, Pick<Scheduled, 'name' | 'says' | 'steps'> {
+export interface ScenarioFile extends Stated, Pick<ScenarioDefinition, 'name' | 'says' | 'steps'> {
   readonly settings: Schedule['settings'];
   readonly seed: number | undefined;
   /** The text of the file. Absent if the fields were given as a value. */
@@ -51,9 +51,9 @@ export function readScenarioFile(
     .min(isText ? 1 : 0)
     .max(100)
     .superRefine((steps, context) => {
-      const problem = context.issues.length === 0 ? problemOf(steps, target, layout) : null;
+      const problem = context.issues.length === 0 ? findProblem(steps, target, layout) : null;
       if (problem === null) return;
-      const first = steps.findIndex((_, i) => problemOf(steps.slice(0, i + 1), target, layout) === problem);
+      const first = steps.findIndex((_, i) => findProblem(steps.slice(0, i + 1), target, layout) === problem);
       context.addIssue({ code: 'custom', path: [first], message: problem });
     });
   const schema = fileSchema(target, fitting);
@@ -73,13 +73,13 @@ export function readScenarioFile(
 }
 
 /** @param properties default: those that the file states */
-export function scenarioOf(file: ScenarioFile, properties = propertiesOf([file])): Scenario {
-  return { ...scheduled({ ...file, ...properties }), source: file.source, seed: file.seed };
+export function toScenario(file: ScenarioFile, properties = propertiesOf([file])): Scenario {
+  return { ...defineScenario({ ...file, ...properties }), source: file.source, seed: file.seed };
 }
 
 /** Later statements override earlier ones. Withdrawing a claim is an exception, even if no reason is given. */
 export function propertiesOf(statements: readonly Stated[]): Properties {
-  const claims = new Map<string, Claims[string]>();
+  const claims = new Map<string, RunClaims[string]>();
   const exceptions = new Map<string, string>();
   for (const { claims: made = {}, except = {} } of statements) {
     for (const [name, claim] of Object.entries(made)) {
@@ -105,7 +105,9 @@ export function defaultsOf({ workloads }: Pick<TargetSchema, 'workloads'>): Stat
 }
 
 /** The fields of `claims`. */
-export function claimsOf({ workloads }: Pick<TargetSchema, 'workloads'>): NonNullable<Workload['claims']> {
+export function claimsOf({
+  workloads,
+}: Pick<TargetSchema, 'workloads'>): NonNullable<TargetWorkload['claims']> {
   return Object.fromEntries(workloads.flatMap(({ claims = {} }) => Object.entries(claims)));
 }
 
@@ -135,13 +137,13 @@ function fileSchema<Steps extends z.ZodType>(target: TargetSchema, steps: Steps)
   });
 }
 
-function problemOf(steps: readonly FileStep[], target: TargetSchema, layout: Layout): string | null {
-  const draft = scheduled({ name: '', says: '', steps: (context) => plannedOf(steps, context) });
+function findProblem(steps: readonly FileStep[], target: TargetSchema, layout: Layout): string | null {
+  const draft = defineScenario({ name: '', says: '', steps: (context) => plannedOf(steps, context) });
   try {
     const schedule = draft.schedule({ layout, seed: 0, rounds: 1, durationMs: null, supports: () => null });
     if (schedule.steps.length > STEPS_MAX)
       return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
-    return roundsOf(schedule).flatMap((round) => target.problemOf?.(round) ?? [])[0] ?? null;
+    return roundsOf(schedule).flatMap((round) => target.findProblem?.(round) ?? [])[0] ?? null;
   } catch (error) {
     // A larger cluster may fit.
     if (error instanceof ScenarioUnsupportedError) return null;

@@ -2,16 +2,16 @@
 import type { Properties } from '../history/properties.ts';
 import { seeded, shuffled } from '../util/seeded.ts';
 import { roundsOf } from '../nemesis/schedule.ts';
-import type { ActionStep, FaultStep, Schedule, Step } from '../nemesis/schedule.ts';
+import type { ScheduledAction, ScheduledFault, Schedule, ScheduledStep } from '../nemesis/schedule.ts';
 import type { Scenario, ScheduleOptions } from './scenario.ts';
 
-export interface Scheduled extends Partial<Properties>, Pick<Scenario, 'isRandom'> {
+export interface ScenarioDefinition extends Partial<Properties>, Pick<Scenario, 'isRandom'> {
   readonly name: string;
   readonly says: string;
   /** see `TargetSchema` */
   readonly settings?: Schedule['settings'];
   /** in any order */
-  readonly steps: (context: PlanContext) => readonly Planned[];
+  readonly steps: (context: PlanContext) => readonly PlannedStep[];
 }
 
 /** The options of one repetition. */
@@ -22,10 +22,10 @@ export interface PlanContext extends ScheduleOptions {
   readonly random: () => number;
 }
 
-export type Planned = Pick<Step, 'round' | 'at' | 'holdMs' | 'leader'> & StepBody;
-export type StepBody = Pick<FaultStep, 'spec'> | Pick<ActionStep, 'action' | 'nodes' | 'fields'>;
+export type PlannedStep = Pick<ScheduledStep, 'round' | 'at' | 'holdMs' | 'leader'> & StepBody;
+export type StepBody = Pick<ScheduledFault, 'spec'> | Pick<ScheduledAction, 'action' | 'nodes' | 'fields'>;
 
-export function scheduled(plan: Scheduled): Scenario {
+export function defineScenario(plan: ScenarioDefinition): Scenario {
   const { name, says, settings = {}, claims = {}, exceptions = {} } = plan;
   return {
     name,
@@ -45,11 +45,11 @@ export function scheduled(plan: Scheduled): Scenario {
   };
 }
 
-function stepsOf(plan: Scheduled, options: ScheduleOptions): readonly Step[] {
+function stepsOf(plan: ScenarioDefinition, options: ScheduleOptions): readonly ScheduledStep[] {
   const random = seeded(options.seed);
   const rounds = Array.from({ length: options.rounds }, () => {
     const planned = plan.steps({ ...options, nodes: shuffled(options.layout.servers, random), random });
-    const steps = planned.map((step): Step =>
+    const steps = planned.map((step): ScheduledStep =>
       'spec' in step ? { id: 0, do: 'fault', ...step } : { id: 0, do: 'action', ...step },
     );
     return roundsOf({ steps });

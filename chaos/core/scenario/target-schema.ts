@@ -2,8 +2,8 @@
 import type { z } from 'zod';
 import type { FaultKind } from '../fault-kind.ts';
 import type { Op } from '../history/op.ts';
-import type { Step } from '../nemesis/schedule.ts';
-import type { Workload } from '../workload.ts';
+import type { ScheduledStep } from '../nemesis/schedule.ts';
+import type { TargetWorkload } from '../workload.ts';
 import type { Layout } from './scenario.ts';
 
 export interface TargetSchema {
@@ -12,7 +12,7 @@ export interface TargetSchema {
   /** the kinds of fault, which give the verbs. Of two with the same name, the later one counts */
   readonly faults: readonly FaultKind[];
   /** in the order in which they start; they bring the claims and the checkers */
-  readonly workloads: readonly Workload[];
+  readonly workloads: readonly TargetWorkload[];
   /** further fields of a file, which the workloads find in the schedule */
   readonly settings?: z.ZodRawShape;
   /**
@@ -21,5 +21,5 @@ export interface TargetSchema {
    */
   isMonitoring?(op: Op): boolean;
   /** @returns why the target cannot play these steps of one round; null: it can */
-  problemOf?(steps: readonly Step[]): string | null;
+  findProblem?(steps: readonly ScheduledStep[]): string | null;
 }

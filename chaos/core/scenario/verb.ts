@@ -11,7 +11,7 @@ export interface Verb {
   /** it is over at once, so `for` does not apply */
   readonly isInstant?: boolean;
   /** @returns what is wrong with these parsed fields together; null: nothing */
-  problemOf?(fields: Readonly<Record<string, unknown>>, layout: Layout): string | null;
+  findProblem?(fields: Readonly<Record<string, unknown>>, layout: Layout): string | null;
   /** @param fields as parsed. @throws ScenarioUnsupportedError */
   plan(nodes: readonly string[], fields: Readonly<Record<string, unknown>>, context: PlanContext): StepBody;
 }

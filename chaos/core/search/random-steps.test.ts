@@ -3,7 +3,7 @@ import { ScenarioUnsupportedError } from '../lab.ts';
 import { endOf, roundsOf, specsOf } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
 import type { ScheduleOptions } from '../scenario/scenario.ts';
-import { scheduled } from '../scenario/scheduled.ts';
+import { defineScenario } from '../scenario/scheduled.ts';
 import { drawRandomSteps } from './random-steps.ts';
 
 const HOUR_MS = 3_600_000;
@@ -60,7 +60,7 @@ it('is unsupported on a cluster that supports no fault', () => {
 function drawSchedule(nodeCount: number, options: Partial<ScheduleOptions> = {}): Schedule {
   const nodes = Array.from({ length: nodeCount }, (_, i) => `db-${i + 1}`);
   const layout = { nodes, servers: nodes, services: new Map([['db', nodes]]), ports: ['peer'] };
-  const scenario = scheduled({
+  const scenario = defineScenario({
     name: 'random',
     says: '',
     steps: (context) => drawRandomSteps(context, BUILT_IN_FAULTS, ['peer']),

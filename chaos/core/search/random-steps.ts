@@ -3,7 +3,7 @@ import type { FaultKind } from '../fault-kind.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { endOf } from '../nemesis/schedule.ts';
 import { fileStep, plannedOf } from '../scenario/file-step.ts';
-import type { PlanContext, Planned } from '../scenario/scheduled.ts';
+import type { PlanContext, PlannedStep } from '../scenario/scheduled.ts';
 import { verbsOf } from '../scenario/verbs.ts';
 import { shuffled } from '../util/seeded.ts';
 import { FaultGenerator } from './generator.ts';
@@ -22,10 +22,10 @@ export function drawRandomSteps(
   context: PlanContext,
   kinds: readonly FaultKind[],
   peerPorts: readonly string[] = [],
-): readonly Planned[] {
+): readonly PlannedStep[] {
   const generator = new FaultGenerator(kinds, { purpose: 'random', peerPorts });
   const stepSchema = fileStep(verbsOf({ faults: kinds, workloads: [] }), context.layout);
-  const planIfSupported = (faults: readonly DrawnFault[]): readonly Planned[] => {
+  const planIfSupported = (faults: readonly DrawnFault[]): readonly PlannedStep[] => {
     try {
       const fileSteps = generator.toSteps(faults).map((step) => stepSchema.parse(step));
       return takeSupported(plannedOf(fileSteps, context), context);
@@ -39,7 +39,7 @@ export function drawRandomSteps(
   let choices = shuffled(generator.listChoices(context.layout), context.random);
   let remainingMs = context.durationMs ?? DEFAULT_DURATION_MS;
   const drawn: DrawnFault[] = [];
-  const steps: Planned[] = [];
+  const steps: PlannedStep[] = [];
   while (choices.length > 0) {
     const faults = generator.drawRounds(choices, drawn, context.random);
     drawn.push(...faults);
@@ -71,7 +71,7 @@ function isProvableWithin(first: DrawnFault, other: DrawnFault, generator: Fault
 }
 
 /** Returns the steps before the first one that the cluster does not support. */
-function takeSupported(steps: readonly Planned[], { supports }: PlanContext): readonly Planned[] {
+function takeSupported(steps: readonly PlannedStep[], { supports }: PlanContext): readonly PlannedStep[] {
   const firstUnsupported = steps.findIndex((step) => 'spec' in step && supports(step.spec) !== null);
   return firstUnsupported === -1 ? steps : steps.slice(0, firstUnsupported);
 }

@@ -1,12 +1,12 @@
 import type { Checker } from '../checker.ts';
-import { judged } from '../checker.ts';
+import { createFinding } from '../checker.ts';
 import { isolate } from '../grudges.ts';
 import { LATTICE } from '../../../gate/target.ts';
 import { NODES, scheduleOf } from '../../../test/support/lab/small-schedule.ts';
 import { run } from '../run/run.ts';
 import { shrinkRun } from './shrink-run.ts';
 import { newDirectory } from '../../../test/support/directory.ts';
-import { FAULT } from '../history/events.ts';
+import { FAULT_EVENT } from '../history/events.ts';
 
 const HOLD_MS = 2_000;
 
@@ -18,10 +18,10 @@ const neverKilled: Checker = {
     let killed = 0;
     return {
       add: (op) => {
-        if (FAULT.is(op) && op.value.phase === 'begun' && op.value.nodes.includes('node2')) killed += 1;
+        if (FAULT_EVENT.is(op) && op.value.phase === 'begun' && op.value.nodes.includes('node2')) killed += 1;
       },
       verdict: () =>
-        judged(
+        createFinding(
           Array.from({ length: killed }, () => ({ what: 'killed', at: null, node: 'node2' })),
           '',
         ),

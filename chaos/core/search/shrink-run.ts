@@ -1,5 +1,5 @@
 /** `shrink`: finds the fewest and shortest steps of a failed run with which the same checkers still fail. */
-import type { Step } from '../nemesis/schedule.ts';
+import type { ScheduledStep } from '../nemesis/schedule.ts';
 import { failedIn } from '../run/results.ts';
 import type { Run } from '../run/results.ts';
 import { scheduleOf } from '../run/run.ts';
@@ -14,7 +14,7 @@ export interface ShrinkRunOptions extends RunOptions {
 }
 
 export interface ShrinkResult {
-  readonly steps: readonly Step[];
+  readonly steps: readonly ScheduledStep[];
   /** All runs that the shrinking has made. */
   readonly runs: readonly Run[];
   /** The run with the smallest failing schedule, or null if no smaller schedule has failed. */
@@ -38,7 +38,7 @@ export async function shrinkRun(
   // The reproducer follows one name, which here stands for all the checkers together.
   const checker = failed.join(' and ');
   const runs: Run[] = [];
-  const attempt = async (steps: readonly Step[]): Promise<Attempt> => {
+  const attempt = async (steps: readonly ScheduledStep[]): Promise<Attempt> => {
     signal.throwIfAborted();
     const scenario = { ...options.scenario, schedule: () => ({ ...schedule, steps }) };
     const ended = await run({ ...options, scenario });
@@ -48,9 +48,9 @@ export async function shrinkRun(
     return { verdict: ended.results.verdict, failed: isSameFailure ? [checker] : [], run: ended };
   };
 
-  const describe = (steps: readonly Step[]): string => `${steps.length} steps`;
+  const describe = (steps: readonly ScheduledStep[]): string => `${steps.length} steps`;
   const reproducer = new FailureReproducer({ repeats: 0, attempt, describe, progress });
-  const original: Failure<Step, Attempt> = {
+  const original: Failure<ScheduledStep, Attempt> = {
     checker,
     steps: schedule.steps,
     seed: schedule.seed,
@@ -61,6 +61,6 @@ export async function shrinkRun(
   return { steps: shrunk.steps, runs, smallest: shrunk.attempt.run };
 }
 
-function halveStep(step: Step): Step | null {
+function halveStep(step: ScheduledStep): ScheduledStep | null {
   return step.holdMs < 2 * HOLD_MIN_MS ? null : { ...step, holdMs: Math.round(step.holdMs / 2) };
 }

@@ -8,7 +8,7 @@ import { globSync, rmSync } from 'node:fs';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
 import { Argument, Option, program } from 'commander';
-import type { Swept } from '../../api/index.ts';
+import type { SweepResult } from '../../api/index.ts';
 import { BUGS } from './bugs.ts';
 import type { Bug } from './bugs.ts';
 
@@ -94,7 +94,7 @@ async function sweep(bug: Bug, which: 'buggy' | 'fixed' | 'newest', out: string,
   ];
   const { verdict = 'error', findings = [] } = JSON.parse(
     (await run(args, bug[which]())).stdout,
-  ) as Partial<Swept>;
+  ) as Partial<SweepResult>;
   return { verdict, findings };
 }
 

@@ -1,5 +1,5 @@
 /** Keys as rows of one table. Each statement is a transaction of its own. */
-import type { Adapter, Call } from 'aethel-chaos';
+import type { Adapter, AdapterCall } from 'aethel-chaos';
 import { createPool } from 'mysql2/promise';
 import type { Pool, RowDataPacket } from 'mysql2/promise';
 
@@ -20,7 +20,7 @@ export const adapter = {
 } satisfies Adapter;
 
 /** Closes the connection if the lab stops waiting for the statement. */
-async function query({ node, signal }: Call, sql: string, values: string[]): Promise<RowDataPacket[]> {
+async function query({ node, signal }: AdapterCall, sql: string, values: string[]): Promise<RowDataPacket[]> {
   const connection = await poolOf(node.endpoint()).getConnection();
   const close = (): void => connection.destroy();
   signal.addEventListener('abort', close);

@@ -1,5 +1,5 @@
 /** Keys as rows of one table. Each statement is a transaction of its own. */
-import type { Adapter, Call } from 'aethel-chaos';
+import type { Adapter, AdapterCall } from 'aethel-chaos';
 import { DatabaseError, Pool } from 'pg';
 
 /** SQLSTATE of a write on a standby, and of a server that is starting. */
@@ -43,7 +43,7 @@ export const adapter = {
 } satisfies Adapter;
 
 /** @returns how many rows it changed; -1: the server refused */
-async function change(call: Call, text: string, values: string[]): Promise<number> {
+async function change(call: AdapterCall, text: string, values: string[]): Promise<number> {
   try {
     return (await query(call, text, values)).rowCount ?? 0;
   } catch (error) {
@@ -53,7 +53,7 @@ async function change(call: Call, text: string, values: string[]): Promise<numbe
 }
 
 /** Closes the connection if the lab stops waiting for the statement. */
-async function query({ node, signal }: Call, text: string, values: string[]) {
+async function query({ node, signal }: AdapterCall, text: string, values: string[]) {
   const client = await poolOf(node.endpoint()).connect();
   const { promise: aborted, reject } = Promise.withResolvers<never>();
   aborted.catch(() => undefined);

@@ -6,7 +6,7 @@
  */
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import type { Adapter, Call } from 'aethel-chaos';
+import type { Adapter, AdapterCall } from 'aethel-chaos';
 
 const [CREATE, GET_DATA, SET_DATA] = [1, 4, 5];
 const [NO_NODE, NODE_EXISTS] = [-101, -110];
@@ -35,7 +35,12 @@ export const adapter = {
 const sessions = new Map<string, Session>();
 
 /** @param expected error codes that the caller understands. Rejects on any other */
-async function request(call: Call, type: number, fields: readonly Buffer[], expected: readonly number[]) {
+async function request(
+  call: AdapterCall,
+  type: number,
+  fields: readonly Buffer[],
+  expected: readonly number[],
+) {
   const { node, signal } = call;
   signal.throwIfAborted();
   const known = sessions.get(node.name);

@@ -1,5 +1,5 @@
 /** A fault that kills or freezes nodes, and changes their disks meanwhile. It adds its evidence to that of the base. */
-import type { Check, Evidence, Fault, Injected } from '../../core/fault.ts';
+import type { EvidenceCheck, Evidence, Fault, InjectionTimes } from '../../core/fault.ts';
 
 export interface Addition {
   readonly name: string;
@@ -8,15 +8,15 @@ export interface Addition {
   /** runs before the base fault is injected */
   readonly before?: () => Promise<unknown>;
   /** runs once the base fault is in force. @returns the checks that show its effect */
-  readonly change: () => Promise<readonly Check[]>;
+  readonly change: () => Promise<readonly EvidenceCheck[]>;
 }
 
-export function onTopOf(base: Fault, { name, means, before, change }: Addition): Fault {
-  let checks: readonly Check[] = [];
+export function extendFault(base: Fault, { name, means, before, change }: Addition): Fault {
+  let checks: readonly EvidenceCheck[] = [];
   return {
     name,
     means: `${base.means}; ${means}`,
-    inject: async (options): Promise<Injected> => {
+    inject: async (options): Promise<InjectionTimes> => {
       await before?.();
       const injected = await base.inject(options);
       checks = await change();
@@ -28,7 +28,7 @@ export function onTopOf(base: Fault, { name, means, before, change }: Addition):
   };
 }
 
-export function withChecks(evidence: Evidence, more: readonly Check[]): Evidence {
+export function withChecks(evidence: Evidence, more: readonly EvidenceCheck[]): Evidence {
   return {
     ...evidence,
     ok: evidence.ok && more.every(({ holds }) => holds),

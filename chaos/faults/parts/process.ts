@@ -3,13 +3,13 @@
  * node's port reacts: that of a killed process refuses connections, that of a frozen one accepts them but is silent.
  */
 import { ANSWER_LIMIT_MS } from '../../core/cluster.ts';
-import type { Answer, Cluster, ClusterNode, ProcessStatus } from '../../core/cluster.ts';
-import { evidenceOf, FaultError } from '../../core/fault.ts';
-import type { Check, Fault } from '../../core/fault.ts';
+import type { PortReaction, Cluster, ClusterNode, ProcessStatus } from '../../core/cluster.ts';
+import { createEvidence, FaultError } from '../../core/fault.ts';
+import type { EvidenceCheck, Fault } from '../../core/fault.ts';
 import { poll } from '../../core/util/poll.ts';
 import { MACHINE_TIME } from '../../core/util/time.ts';
 import type { Time } from '../../core/util/time.ts';
-import { onEach } from './together.ts';
+import { createFaultPerNode } from './together.ts';
 
 /** Times are ms since the epoch. */
 export interface ProcessSteps {
@@ -21,9 +21,9 @@ export interface ProcessSteps {
   /** @returns since when the node runs again */
   heal(node: ClusterNode): Promise<number>;
   /** @param before as it was before the fault */
-  check(name: string, now: ProcessStatus, before: ProcessStatus): Check;
+  check(name: string, now: ProcessStatus, before: ProcessStatus): EvidenceCheck;
   /** How its port must react meanwhile. @param limitMs default: as long as a busy node may take to answer */
-  readonly port?: { readonly wanted: Answer; readonly limitMs?: number };
+  readonly port?: { readonly wanted: PortReaction; readonly limitMs?: number };
 }
 
 /**
@@ -40,7 +40,9 @@ const PORT_CLAIMS = {
 
 /** Applies the same fault to all named nodes at once. */
 export function onProcesses(names: readonly string[], cluster: Cluster, steps: ProcessSteps): Fault {
-  return onEach(names, cluster.nodes, (node) => processFault(node, steps, cluster.time ?? MACHINE_TIME));
+  return createFaultPerNode(names, cluster.nodes, (node) =>
+    processFault(node, steps, cluster.time ?? MACHINE_TIME),
+  );
 }
 
 function processFault(node: ClusterNode, steps: ProcessSteps, time: Time): Fault {
@@ -67,7 +69,7 @@ function processFault(node: ClusterNode, steps: ProcessSteps, time: Time): Fault
       const answer = wanted === undefined ? null : ((await node.ask?.(limitMs)) ?? null);
       if (wanted !== undefined && answer !== null)
         checks.push({ claim: `${name}: ${PORT_CLAIMS[wanted]} (${answer})`, holds: answer === wanted });
-      return evidenceOf(checks, NOTHING_COUNTED);
+      return createEvidence(checks, NOTHING_COUNTED);
     },
     lift,
     heal: async () => {
@@ -80,7 +82,7 @@ function processFault(node: ClusterNode, steps: ProcessSteps, time: Time): Fault
         return said === 'answered' || said === 'unasked' ? said : null;
       }, RETURN);
       const claim = answer === 'unasked' ? `${name} runs again` : `${name} answers again`;
-      return evidenceOf([{ claim, holds: answer !== null }], NOTHING_COUNTED);
+      return createEvidence([{ claim, holds: answer !== null }], NOTHING_COUNTED);
     },
   };
 }

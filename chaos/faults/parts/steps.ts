@@ -1,7 +1,7 @@
 /** A fault with one step to inject it and one to lift it, each with its own proof. */
 import { poll } from '../../core/util/poll.ts';
-import { evidenceOf } from '../../core/fault.ts';
-import type { Check, Evidence, Fault, Injected } from '../../core/fault.ts';
+import { createEvidence } from '../../core/fault.ts';
+import type { EvidenceCheck, Evidence, Fault, InjectionTimes } from '../../core/fault.ts';
 import { MACHINE_TIME } from '../../core/util/time.ts';
 import type { Time } from '../../core/util/time.ts';
 
@@ -10,10 +10,10 @@ export interface Steps {
   readonly means: string;
   inject(): Promise<void>;
   /** checks that the fault is in effect now */
-  inForce(): Promise<readonly Check[]>;
+  inForce(): Promise<readonly EvidenceCheck[]>;
   lift(): Promise<void>;
   /** checks that the fault is gone */
-  healed(): Promise<readonly Check[]>;
+  healed(): Promise<readonly EvidenceCheck[]>;
 }
 
 const HEAL_BUDGET_MS = 10_000;
@@ -33,7 +33,7 @@ export class StepFault implements Fault {
     this.#steps = steps;
   }
 
-  async inject(): Promise<Injected> {
+  async inject(): Promise<InjectionTimes> {
     this.#liftedAt = null;
     const beganAt = this.#time.epochMs();
     await this.#steps.inject();
@@ -41,7 +41,7 @@ export class StepFault implements Fault {
   }
 
   async evidence(): Promise<Evidence> {
-    return evidenceOf(await this.#steps.inForce(), NOTHING_COUNTED);
+    return createEvidence(await this.#steps.inForce(), NOTHING_COUNTED);
   }
 
   async lift(): Promise<number> {
@@ -54,7 +54,7 @@ export class StepFault implements Fault {
 
   async heal(): Promise<Evidence> {
     await this.lift();
-    let checks: readonly Check[] = [];
+    let checks: readonly EvidenceCheck[] = [];
     // libfaketime reads its file once a second, and a store retries when there is room again.
     await poll(
       async () => {
@@ -63,6 +63,6 @@ export class StepFault implements Fault {
       },
       { everyMs: 250, budgetMs: HEAL_BUDGET_MS },
     );
-    return evidenceOf(checks, NOTHING_COUNTED);
+    return createEvidence(checks, NOTHING_COUNTED);
   }
 }

@@ -1,10 +1,10 @@
 /** One fault on several nodes at once. It is in force when the last node has it, and proven when all are. */
-import { evidenceOf } from '../../core/fault.ts';
-import type { Evidence, EvidenceOptions, Fault, Injected } from '../../core/fault.ts';
+import { createEvidence } from '../../core/fault.ts';
+import type { Evidence, EvidenceOptions, Fault, InjectionTimes } from '../../core/fault.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 
 /** Combines one fault per named node into a single fault. The spec's schema guarantees at least one name. */
-export function onEach<T extends { readonly name: string }>(
+export function createFaultPerNode<T extends { readonly name: string }>(
   names: readonly string[],
   nodes: readonly T[],
   make: (node: T) => Fault,
@@ -25,7 +25,7 @@ class Together implements Fault {
     this.#parts = parts;
   }
 
-  async inject(options?: EvidenceOptions): Promise<Injected> {
+  async inject(options?: EvidenceOptions): Promise<InjectionTimes> {
     const injected = await allOrFirstError(this.#parts.map((part) => part.inject(options)));
     return {
       beganAt: Math.min(...injected.map(({ beganAt }) => beganAt)),
@@ -47,7 +47,7 @@ class Together implements Fault {
 }
 
 function merged(parts: readonly Evidence[]): Evidence {
-  return evidenceOf(
+  return createEvidence(
     parts.flatMap(({ checks }) => checks),
     {
       count: parts.reduce((sum, { dropped }) => sum + dropped, 0),

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { sampleProofs, sampleResults, sampleTimeline } from '../../../test/support/lab/sample-results.ts';
 import { renderReport } from './run-report.ts';
-import { outcomeLane } from '../../core/lane.ts';
+import { createOutcomeLane } from '../../core/lane.ts';
 import { TimelineBuilder } from '../timeline.ts';
 import { volume } from '../../../test/support/volume.ts';
 
@@ -27,7 +27,7 @@ describe('report.html', () => {
   });
 
   it('shows how the nodes of a target file answered, and what was not checked', () => {
-    const drawn = new TimelineBuilder(['db'], [{ lanes: [outcomeLane('adapter.add')] }]);
+    const drawn = new TimelineBuilder(['db'], [{ lanes: [createOutcomeLane('adapter.add')] }]);
     for (const [op, type] of [
       [1, 'ok'],
       [2, 'info'],

@@ -1,7 +1,7 @@
 /** The operations that the clients of a target file write into a history, through its adapter or its steady probe. */
 import { z } from 'zod';
-import { callType } from '../../core/history/call.ts';
-import { nodeEventType } from '../../core/history/op.ts';
+import { defineCall } from '../../core/history/call.ts';
+import { defineNodeEvent } from '../../core/history/op.ts';
 import type { Call } from '../../core/history/call.ts';
 
 const text = z.string().max(1_000);
@@ -26,7 +26,7 @@ const output = z.strictObject({
   /** by account */
   balances: z.record(text, z.number()).optional(),
 });
-const CALLS = KINDS.map((kind) => [kind, callType(`adapter.${kind}`, { input, output })] as const);
+const CALLS = KINDS.map((kind) => [kind, defineCall(`adapter.${kind}`, { input, output })] as const);
 
 /** What a node showed in the end. A new key is in neither list if the node gave no answer for it. */
 const Shown = z.strictObject({
@@ -38,7 +38,7 @@ const Shown = z.strictObject({
   /** the keys that are overwritten; null: it gave no answer for one of them */
   registers: z.record(text, text.nullable()).nullable(),
 });
-export const READBACK = nodeEventType('adapter', 'readback', Shown);
+export const READBACK = defineNodeEvent('adapter', 'readback', Shown);
 export type Readback = z.infer<typeof Shown> & { readonly node: string; readonly at: number };
 
 /** A call of an adapter, with its two values in one. */

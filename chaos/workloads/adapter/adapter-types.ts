@@ -1,8 +1,8 @@
 /** What a module must export to be an adapter. The package aethel-chaos exports these types. */
 
 /** One operation on one node. */
-export interface Call {
-  readonly node: Asked;
+export interface AdapterCall {
+  readonly node: AdapterNode;
   readonly key: string;
   /** the variables of the target and the scenario */
   readonly variables: Readonly<Record<string, string>>;
@@ -16,20 +16,20 @@ export interface Call {
  */
 export interface Adapter {
   /** @returns null if the key has no value */
-  read(call: Call): Promise<string | null>;
-  write(call: Call, value: string): Promise<boolean>;
+  read(call: AdapterCall): Promise<string | null>;
+  write(call: AdapterCall, value: string): Promise<boolean>;
   /** writes only if the key has the value `from`. @returns `mismatch` if it had another, false for other refusals */
-  cas?(call: Call, from: string, value: string): Promise<boolean | 'mismatch'>;
+  cas?(call: AdapterCall, from: string, value: string): Promise<boolean | 'mismatch'>;
   /** keys that have a value; if they are thousands, the lab reads only a sample of their values */
-  list?(call: Call): Promise<readonly string[]>;
+  list?(call: AdapterCall): Promise<readonly string[]>;
   /** atomically takes 1 from the account `from` and adds 1 to `to`; accounts start at 0, and may be negative */
-  transfer?(call: Call, from: string, to: string): Promise<boolean>;
+  transfer?(call: AdapterCall, from: string, to: string): Promise<boolean>;
   /** @returns all accounts at one moment; those at 0 may be left out */
-  balances?(call: Call): Promise<Readonly<Record<string, number>>>;
+  balances?(call: AdapterCall): Promise<Readonly<Record<string, number>>>;
 }
 
 /** The part of a node that a probe or an adapter needs. */
-export interface Asked {
+export interface AdapterNode {
   readonly name: string;
   /** @param role absent: the port for clients */
   endpoint(role?: string): { readonly host: string; readonly port: number };

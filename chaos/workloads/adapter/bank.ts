@@ -3,7 +3,7 @@
  * node, and read all balances at once. So all transfers compete for one account, and a read shows how many transfers
  * of each node have happened.
  */
-import { judged, sometimes, unknown } from '../../core/checker.ts';
+import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
 import type { Finding, Violation } from '../../core/checker.ts';
 import { COMMON_ACCOUNT } from './adapter-lines.ts';
 import type { Operation } from './adapter-lines.ts';
@@ -31,7 +31,7 @@ export function linearizableBank(observed: Observed): Finding {
   const operations = bankOf(observed);
   const decision = decideBank(operations);
   if (decision.is === 'undecided')
-    return unknown(`${COMMON_ACCOUNT}: no decision after ${decision.states} states`);
+    return createUnknownFinding(`${COMMON_ACCOUNT}: no decision after ${decision.states} states`);
   if (decision.is !== 'impossible') return ifEnough(operations, []);
   const { f, node, invokedAt: at } = decision.stuck;
   const what = `no order fits the ${f} on ${node}; the longest order ends with the balances ${decision.value ?? ''}`;
@@ -77,8 +77,8 @@ function sumOf(balances: Operation['balances'] = {}): number {
 
 function ifEnough(operations: readonly Operation[], violations: readonly Violation[]): Finding {
   const count = operations.filter(({ balances = {} }) => Object.values(balances).some(Boolean)).length;
-  return sometimes(
-    judged(violations, `${count} reads with a value`),
+  return requireCoverage(
+    createFinding(violations, `${count} reads with a value`),
     [count >= READS_MIN, `only ${count} reads with a value`],
     [overlap(operations), 'no write overlapped another operation'],
   );

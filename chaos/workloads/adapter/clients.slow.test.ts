@@ -13,7 +13,7 @@ import type { Server } from './clients.ts';
 import type { Readback } from './adapter-lines.ts';
 import { History } from '../../core/history/history.ts';
 import { factsOf } from '../../core/fault-kind.ts';
-import { FAULT } from '../../core/history/events.ts';
+import { FAULT_EVENT } from '../../core/history/events.ts';
 import { BUILT_IN_FAULTS } from '../../faults/index.ts';
 import { Secrets } from '../../core/util/secrets.ts';
 import { checked } from '../../../test/support/lab/adapter-history.ts';
@@ -184,7 +184,7 @@ describe('a node that forgets everything when it is killed', () => {
       clients.expectFault(['a']);
       values.clear();
       const facts = factsOf(BUILT_IN_FAULTS, { kind: 'kill', nodes: ['a'] }, ['a']);
-      history.add(FAULT.op({ id: 0, phase: 'lifted', ...facts }));
+      history.add(FAULT_EVENT.op({ id: 0, phase: 'lifted', ...facts }));
       await untilLines(800);
       await clients.stop();
       // Without the final reads of the new keys, which would catch it by themselves.

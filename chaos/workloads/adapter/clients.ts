@@ -13,16 +13,16 @@ import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { mapValues } from '../../core/util/map-values.ts';
-import type { Adapter, Asked, Call } from './adapter-types.ts';
+import type { Adapter, AdapterNode, AdapterCall } from './adapter-types.ts';
 import { COMMON_ACCOUNT, isRead, isService, MISMATCH } from './adapter-lines.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
 import type { History } from '../../core/history/history.ts';
 import type { Secrets } from '../../core/util/secrets.ts';
 import { unkeptRegisters } from './finals.ts';
 import { untilAborted } from '../../core/util/poll.ts';
-import { FAULT } from '../../core/history/events.ts';
+import { FAULT_EVENT } from '../../core/history/events.ts';
 
-export interface Server extends Asked {
+export interface Server extends AdapterNode {
   readonly isUp: boolean;
 }
 
@@ -32,9 +32,9 @@ export interface ClientsModules {
     readonly clients: { readonly every: number; readonly timeout: number };
   };
   /** Asks the steady probe. @returns the class of its status, like `2xx`, if it has one. Rejects unless it is ok */
-  readonly probe?: (call: Call) => Promise<string | null>;
+  readonly probe?: (call: AdapterCall) => Promise<string | null>;
   readonly servers: readonly Server[];
-  readonly variables: Call['variables'];
+  readonly variables: AdapterCall['variables'];
   /** in [0, 1) */
   readonly random: () => number;
   readonly history: History;
@@ -96,7 +96,7 @@ export class AdapterClients {
     this.#modules = modules;
     const { history, servers } = modules;
     history.listen((op) => {
-      if (!FAULT.is(op)) return;
+      if (!FAULT_EVENT.is(op)) return;
       const isLifted = op.value.phase === 'lifted';
       if (isLifted) this.#healedAt = Math.max(this.#healedAt ?? 0, op.time);
       for (const node of isLifted ? servers.map(({ name }) => name) : op.value.nodes)
@@ -335,7 +335,7 @@ export class AdapterClients {
   async #perform(
     node: Server,
     asking: Asking,
-    work: (call: Call) => Promise<unknown>,
+    work: (call: AdapterCall) => Promise<unknown>,
     leastMs = 0,
   ): Promise<Operation> {
     const { history, secrets } = this.#modules;
@@ -364,7 +364,12 @@ export class AdapterClients {
     return operation;
   }
 
-  async #call<T>(node: Server, key: string, work: (call: Call) => Promise<T>, leastMs = 0): Promise<T> {
+  async #call<T>(
+    node: Server,
+    key: string,
+    work: (call: AdapterCall) => Promise<T>,
+    leastMs = 0,
+  ): Promise<T> {
     const { target, variables } = this.#modules;
     const signal = AbortSignal.timeout(Math.max(leastMs, target.clients.timeout));
     return untilAborted(

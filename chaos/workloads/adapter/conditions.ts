@@ -1,5 +1,5 @@
 /** What must have happened in a history for several checkers to pass. */
-import type { Condition } from '../../core/checker.ts';
+import type { CoverageCondition } from '../../core/checker.ts';
 import { isRead } from './adapter-lines.ts';
 import type { Operation } from './adapter-lines.ts';
 import type { Observed } from './observed.ts';
@@ -23,7 +23,10 @@ export function overlap(operations: readonly Operation[]): boolean {
  *
  * @param kinds default: all
  */
-export function succeededLate(observed: Observed, kinds?: readonly Operation['f'][]): readonly Condition[] {
+export function succeededLate(
+  observed: Observed,
+  kinds?: readonly Operation['f'][],
+): readonly CoverageCondition[] {
   const healedAt = observed.healedAt ?? -Infinity;
   return [...Map.groupBy(observed.operations, ({ f }) => f)]
     .filter(([f]) => kinds?.includes(f) ?? true)

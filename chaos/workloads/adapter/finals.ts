@@ -1,5 +1,5 @@
 /** Judges what the nodes show in the end, when all faults are gone and the clients have stopped. */
-import { judged, sometimes } from '../../core/checker.ts';
+import { createFinding, requireCoverage } from '../../core/checker.ts';
 import type { Finding } from '../../core/checker.ts';
 import { isOnRegister, isWrite } from './adapter-lines.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
@@ -44,8 +44,8 @@ export function noLostWrites(observed: Observed): Finding {
   const unseen = fates.filter(({ shownOn }) => shownOn === 0).length + registers.length;
   const healedAt = observed.healedAt ?? Infinity;
   const count = fates.length;
-  return sometimes(
-    judged([...lost, ...kept], `${count} acknowledged keys, read from ${nodes} nodes`, {
+  return requireCoverage(
+    createFinding([...lost, ...kept], `${count} acknowledged keys, read from ${nodes} nodes`, {
       acknowledged: count,
       lost: lost.length,
     }),
@@ -107,8 +107,8 @@ export function convergence(observed: Observed): Finding {
   const unread =
     fates.filter(({ shownOn, missingOn }) => shownOn + missingOn.length < nodes).length +
     finals.filter(({ registers }) => registers === null).length;
-  return sometimes(
-    judged(violations, `${count} acknowledged keys, read from ${nodes} nodes`),
+  return requireCoverage(
+    createFinding(violations, `${count} acknowledged keys, read from ${nodes} nodes`),
     [unread === 0, `${unread} keys could not be read in the end`],
     [
       nodes > 0 && count >= WRITES_MIN,

@@ -1,13 +1,13 @@
 import { checked } from '../../../test/support/lab/adapter-history.ts';
 import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
-import type { Claims } from '../../core/history/properties.ts';
+import type { RunClaims } from '../../core/history/properties.ts';
 import type { Op } from '../../core/history/op.ts';
-import { LAB, FAULT } from '../../core/history/events.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../../core/history/events.ts';
 
 type Line = Op | Operation | Readback;
 
-const ALL: Claims = {
+const ALL: RunClaims = {
   'no-lost-writes': true,
   'no-stale-reads': true,
   'monotonic-reads': true,
@@ -37,7 +37,7 @@ function final(node: string, more: Partial<Readback> = {}): Line {
 
 function healed(at: number): Line {
   return {
-    ...FAULT.op({ id: 0, phase: 'lifted', ...faultFacts({ kind: 'kill', nodes: ['b'] }) }),
+    ...FAULT_EVENT.op({ id: 0, phase: 'lifted', ...faultFacts({ kind: 'kill', nodes: ['b'] }) }),
     time: at,
   };
 }
@@ -47,7 +47,10 @@ function measured(what: 'gap' | 'recovery', ms: number | null): Line {
     what === 'gap'
       ? 'longest time without a successful write or probe'
       : 'fault 0 healed → all nodes are ready and serve as before';
-  return { ...LAB.measured.op({ from: 1_000, what: said, ms, budgetMs: null, round: 0 }), time: 2_000 };
+  return {
+    ...LAB_EVENTS.measured.op({ from: 1_000, what: said, ms, budgetMs: null, round: 0 }),
+    time: 2_000,
+  };
 }
 
 /** Every 100 ms, a key's last value, a new value of the register, and a read of it. The first write overlaps a read. */

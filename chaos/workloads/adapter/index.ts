@@ -1,8 +1,8 @@
 /** The checkers of a target file, by the names of its claims. */
 import type { Operation } from './adapter-lines.ts';
-import { sometimes } from '../../core/checker.ts';
+import { requireCoverage } from '../../core/checker.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
-import { outcomeLane } from '../../core/lane.ts';
+import { createOutcomeLane } from '../../core/lane.ts';
 import { conservation, linearizableBank } from './bank.ts';
 import { succeededLate } from './conditions.ts';
 import { convergence, noLostWrites } from './finals.ts';
@@ -11,7 +11,7 @@ import type { Observed } from './observed.ts';
 import { linearizable, monotonicReads, noStaleReads } from './registers.ts';
 
 /** Other kinds of call fail by design, such as a swap. */
-export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(outcomeLane);
+export const ADAPTER_LANES = ['adapter.add', 'adapter.read', 'adapter.probe'].map(createOutcomeLane);
 
 /** These need an adapter with `transfer` and `balances`. */
 export const OF_BANK: readonly Checker[] = [
@@ -52,6 +52,6 @@ function ofReads(
   check: (observed: Observed) => Finding,
   kinds: readonly Operation['f'][],
 ): Checker {
-  const begin = observing((observed) => sometimes(check(observed), ...succeededLate(observed, kinds)));
+  const begin = observing((observed) => requireCoverage(check(observed), ...succeededLate(observed, kinds)));
   return { name, claim, begin };
 }

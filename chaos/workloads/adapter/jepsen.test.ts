@@ -4,7 +4,7 @@ import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
 import { ednOf } from '../../report/jepsen.ts';
 import { jepsenWorkloadsOf } from './jepsen.ts';
 import type { Op } from '../../core/history/op.ts';
-import { FAULT } from '../../core/history/events.ts';
+import { FAULT_EVENT } from '../../core/history/events.ts';
 import { READBACK } from './adapter-lines.ts';
 
 const REGISTERS = [
@@ -12,7 +12,10 @@ const REGISTERS = [
   ...call(3, 5, { f: 'read', key: 'x' }, { outcome: 'ok', value: 'v1' }),
   ...call(4, 6, { f: 'cas', key: 'y', from: 'v0', value: 'v2' }, { outcome: 'fail', isMismatch: true }),
   ...call(7, 7.5, { f: 'read', key: 'y' }, { outcome: 'ok', value: null }),
-  { ...FAULT.op({ id: 0, phase: 'begun', ...faultFacts({ kind: 'kill', nodes: ['n'] }, []) }), time: 2.5 },
+  {
+    ...FAULT_EVENT.op({ id: 0, phase: 'begun', ...faultFacts({ kind: 'kill', nodes: ['n'] }, []) }),
+    time: 2.5,
+  },
 ];
 const ADDS = [1, 3].flatMap((at) => call(at, at + 1, { f: 'add', key: `key-${at}` }, { outcome: 'ok' }));
 

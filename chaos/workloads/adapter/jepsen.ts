@@ -6,9 +6,9 @@
  *   set          :add of integers and one final :read, for jepsen.checker/set
  *   bank         :transfer and :read of all balances, for jepsen.tests.bank
  */
-import { Calls, opsOf } from '../../core/history/call.ts';
+import { CallTracker, opsOf } from '../../core/history/call.ts';
 import type { Call } from '../../core/history/call.ts';
-import { FAULT } from '../../core/history/events.ts';
+import { FAULT_EVENT } from '../../core/history/events.ts';
 import type { Op } from '../../core/history/op.ts';
 import { COMMON_ACCOUNT, isOnRegister, operationOf, READBACK } from './adapter-lines.ts';
 import type { Operation } from './adapter-lines.ts';
@@ -20,7 +20,7 @@ const NEMESIS = new Map(
 
 /** @returns by name, the workloads that this history has */
 export function jepsenWorkloadsOf(history: readonly Op[]): ReadonlyMap<string, readonly Op[]> {
-  const pairing = new Calls();
+  const pairing = new CallTracker();
   const calls = [...history.flatMap((op) => pairing.add(op) ?? []), ...pairing.close()];
   const all = calls.flatMap((call) => {
     const operation = operationOf(call);
@@ -63,7 +63,7 @@ export function jepsenWorkloadsOf(history: readonly Op[]): ReadonlyMap<string, r
       ),
     ],
   ];
-  const faults = history.filter(FAULT.is).flatMap((op) => {
+  const faults = history.filter(FAULT_EVENT.is).flatMap((op) => {
     const f = NEMESIS.get(op.value.phase);
     return f === undefined ? [] : { ...op, f, value: op.value.spec };
   });

@@ -2,8 +2,8 @@
  * Judges what clients read from the registers. Every written value is unique, so each read names the write that it saw.
  * These judges report a violation only where real time leaves no doubt.
  */
-import { judged, sometimes, unknown } from '../../core/checker.ts';
-import type { Condition, Finding, Violation } from '../../core/checker.ts';
+import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
+import type { CoverageCondition, Finding, Violation } from '../../core/checker.ts';
 import { isOnRegister } from './adapter-lines.ts';
 import type { Operation } from './adapter-lines.ts';
 import type { Observed } from './observed.ts';
@@ -33,11 +33,11 @@ export function linearizable(observed: Observed): Finding {
   violations.push(...unreadKeys(observed));
   const open = decisions.find(({ decision }) => decision.is === 'undecided');
   if (violations.length === 0 && open !== undefined)
-    return unknown(`${open.key}: no decision after ${open.decision.states} states`);
+    return createUnknownFinding(`${open.key}: no decision after ${open.decision.states} states`);
   const count = registers.reduce((sum, { all }) => sum + all.length, 0);
   const hasSwaps = registers.some(({ writes }) => writes.some(({ f }) => f === 'cas'));
-  return sometimes(
-    judged(violations, `${count} operations on ${registers.length} keys`),
+  return requireCoverage(
+    createFinding(violations, `${count} operations on ${registers.length} keys`),
     enoughReads(registers),
     [registers.some(({ all }) => overlap(all)), 'no write overlapped another operation'],
     [!hasSwaps || registers.some(hasRightRefusal), 'no cas of an old value was refused'],
@@ -92,8 +92,8 @@ export function noStaleReads(observed: Observed): Finding {
       return violation(`${showed}, although ${shown(newer.value)} was acknowledged ${ms} ms before`, read);
     });
   });
-  return sometimes(
-    judged([...violations, ...unreadKeys(observed)], `${readsOf(registers)} reads with a value`),
+  return requireCoverage(
+    createFinding([...violations, ...unreadKeys(observed)], `${readsOf(registers)} reads with a value`),
     enoughReads(registers),
   );
 }
@@ -109,8 +109,11 @@ export function monotonicReads(observed: Observed): Finding {
   const violations = steps
     .filter(({ isCertain }) => isCertain)
     .map(({ what, read }) => violation(what, read));
-  if (violations.length === 0 && steps[0] !== undefined) return unknown(steps[0].what);
-  return sometimes(judged(violations, `${readsOf(registers)} reads with a value`), enoughReads(registers));
+  if (violations.length === 0 && steps[0] !== undefined) return createUnknownFinding(steps[0].what);
+  return requireCoverage(
+    createFinding(violations, `${readsOf(registers)} reads with a value`),
+    enoughReads(registers),
+  );
 }
 
 /**
@@ -210,7 +213,7 @@ function readsOf(registers: readonly Register[]): number {
   return registers.flatMap(({ reads }) => reads).filter(({ value }) => value !== null).length;
 }
 
-function enoughReads(registers: readonly Register[]): Condition {
+function enoughReads(registers: readonly Register[]): CoverageCondition {
   const count = readsOf(registers);
   return [count >= READS_MIN, `only ${count} reads with a value`];
 }

@@ -4,11 +4,11 @@
  * @see Jepsen, total-queue in src/jepsen/checker.clj
  */
 import { z } from 'zod';
-import { judged, sometimes, unknown } from '../../core/checker.ts';
+import { createFinding, requireCoverage, createUnknownFinding } from '../../core/checker.ts';
 import type { Checker, Finding } from '../../core/checker.ts';
-import { Calls } from '../../core/history/call.ts';
+import { CallTracker } from '../../core/history/call.ts';
 import type { Op } from '../../core/history/op.ts';
-import type { Claims } from '../../core/history/properties.ts';
+import type { RunClaims } from '../../core/history/properties.ts';
 import { Budget } from '../../core/util/files.ts';
 import { CHECKED, isCustom, LISTED } from './history.ts';
 import type { CustomCall } from './history.ts';
@@ -52,7 +52,7 @@ const UNSEEN: Readonly<Record<string, readonly string[]>> = {
 /** Fewer accepted items prove little. */
 const ITEMS_MIN = 10;
 
-export function itemCheckers(claims: Claims): readonly Checker[] {
+export function itemCheckers(claims: RunClaims): readonly Checker[] {
   return Object.entries(ITEM_RULES)
     .filter(([name]) => name in claims)
     .map(([name, [claim, rule]]) => ({
@@ -72,13 +72,13 @@ export function checkerOf(name: string): Checker {
     name,
     claim: name,
     begin: () => {
-      let finding = unknown('the check has not run');
+      let finding = createUnknownFinding('the check has not run');
       const add = (op: Op): void => {
         if (!CHECKED.is(op) || op.value.name !== name) return;
         const { error, tries } = op.value;
         const violations = error === undefined ? [] : [{ what: error, at: op.time, node: null }];
         finding = {
-          ...judged(violations, ''),
+          ...createFinding(violations, ''),
           detail:
             error === undefined
               ? `held at try ${tries}`
@@ -91,7 +91,7 @@ export function checkerOf(name: string): Checker {
 }
 
 class Items {
-  readonly #pairing = new Calls();
+  readonly #pairing = new CallTracker();
   readonly #submitted: CustomCall[] = [];
   readonly #listed = new Map<string, readonly number[]>();
   /** the calls `submit` of the workloads that have a final list */
@@ -112,7 +112,7 @@ class Items {
 
   judge(name: string, rule: Rule): Finding {
     if (this.#complete.size === 0 && this.#error === undefined)
-      return unknown('the run ended before the final list');
+      return createUnknownFinding('the run ended before the final list');
     const calls = this.#submitted.filter(({ f }) => this.#complete.has(f));
     const violations = calls.flatMap(({ input: { id }, outcome, node, invokedAt: at }) => {
       const wrong = rule(outcome === 'ok', this.#listed.get(id) ?? []);
@@ -128,8 +128,8 @@ class Items {
     const detail = [counted, ...((violations.length === 0 && UNSEEN[`${name} ${this.#shows}`]) || [])].join(
       '; ',
     );
-    return sometimes(
-      { ...judged(violations, '', { accepted }), detail },
+    return requireCoverage(
+      { ...createFinding(violations, '', { accepted }), detail },
       [this.#error === undefined, `list failed in the end: ${this.#error}`],
       [this.#error !== undefined || accepted >= ITEMS_MIN, `only ${accepted} items were accepted and listed`],
     );

@@ -1,13 +1,13 @@
 /** The clients of a user's workloads. They call the user's functions, and record each call and the final checks. */
 import { z } from 'zod';
 import type { Cluster, ClusterNode } from '../../core/cluster.ts';
-import { budgetOf } from '../../core/history/properties.ts';
-import type { Claims } from '../../core/history/properties.ts';
+import { findBudgetMs } from '../../core/history/properties.ts';
+import type { RunClaims } from '../../core/history/properties.ts';
 import { LimitExceededError, NotSteadyError } from '../../core/lab.ts';
-import type { Lab } from '../../core/lab.ts';
+import type { RunContext } from '../../core/lab.ts';
 import { errorMessage } from '../../core/util/error-message.ts';
 import { pollProblem } from '../../core/util/poll.ts';
-import type { Clients } from '../../core/workload.ts';
+import type { WorkloadClients } from '../../core/workload.ts';
 import { ITEM_RULES } from './checkers.ts';
 import { CHECKED, LISTED } from './history.ts';
 import type { Listed } from './history.ts';
@@ -18,7 +18,7 @@ export interface CustomOptions {
   readonly workloads: readonly CustomWorkload[];
   readonly checks: readonly string[];
   readonly invoke: Invoke;
-  readonly claims: Claims;
+  readonly claims: RunClaims;
   /** how long each call may take to succeed: before the first fault, and after a heal */
   readonly limitMs: number;
 }
@@ -55,8 +55,8 @@ function nextIdOn(cluster: Cluster): number {
   return id;
 }
 
-export class CustomClients implements Clients {
-  readonly #lab: Lab;
+export class CustomClients implements WorkloadClients {
+  readonly #lab: RunContext;
   readonly #servers: readonly ClusterNode[];
   readonly #options: CustomOptions;
   readonly #calls: CallRecord[] = [];
@@ -71,7 +71,7 @@ export class CustomClients implements Clients {
   #healedAt = 0;
 
   /** @param servers the nodes that clients use */
-  constructor(lab: Lab, servers: readonly ClusterNode[], options: CustomOptions) {
+  constructor(lab: RunContext, servers: readonly ClusterNode[], options: CustomOptions) {
     this.#lab = lab;
     this.#servers = servers;
     this.#options = options;
@@ -112,7 +112,7 @@ export class CustomClients implements Clients {
   /** Gives up on a call that has outlasted the claim `calls-end`. */
   async stop(): Promise<void> {
     const { history, signal, time } = this.#lab;
-    const limitMs = budgetOf(this.#options.claims, 'calls-end') ?? SETTLE_MS;
+    const limitMs = findBudgetMs(this.#options.claims, 'calls-end') ?? SETTLE_MS;
     this.#stopping.abort();
     while (this.#open.size > 0) {
       for (const [call, invokedAt] of this.#open)
@@ -165,7 +165,7 @@ export class CustomClients implements Clients {
   /** Lists until nothing is lost or unprocessed. Only the last list counts. */
   async #listFinal(workload: string): Promise<void> {
     const { history, secrets } = this.#lab;
-    const limitMs = budgetOf(this.#options.claims, 'all-processed') ?? SETTLE_MS;
+    const limitMs = findBudgetMs(this.#options.claims, 'all-processed') ?? SETTLE_MS;
     const accepted = this.#submitted(workload).filter(({ outcome }) => outcome === 'ok');
     const awaited = ['no-lost-items', 'all-processed'].filter((name) => name in this.#options.claims);
     let listed = [] as Listed | string;
@@ -203,7 +203,7 @@ export class CustomClients implements Clients {
 
   async #check(name: string): Promise<void> {
     const { history, secrets } = this.#lab;
-    const limitMs = budgetOf(this.#options.claims, name) ?? SETTLE_MS;
+    const limitMs = findBudgetMs(this.#options.claims, name) ?? SETTLE_MS;
     let tries = 0;
     const problem = await this.#until(limitMs, async () => {
       tries += 1;

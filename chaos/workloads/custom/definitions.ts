@@ -1,6 +1,6 @@
 /** Checks what a user has defined, before anything starts. */
 import { z } from 'zod';
-import { checkersOf } from '../../core/run/judgement.ts';
+import { listCheckers } from '../../core/run/judgement.ts';
 import { claimsOf } from '../../core/scenario/file.ts';
 import { TIMING } from '../../core/scenario/file-step.ts';
 import type { TargetSchema } from '../../core/scenario/target-schema.ts';
@@ -49,7 +49,7 @@ export function definitionsOf(hosts: readonly Hosted[], target: TargetSchema): D
   const twice = KINDS.flatMap((kind) => namesOf(kind).filter((name, i, all) => all.indexOf(name) < i));
   if (twice.length > 0) throw new BadFileError(`${twice.join(', ')} is defined twice`);
   const [checks, faults] = [namesOf('checks'), namesOf('faults')];
-  const always = checkersOf(target, { claims: {}, exceptions: {} }).map(({ name }) => name);
+  const always = listCheckers(target, { claims: {}, exceptions: {} }).map(({ name }) => name);
   const claims = [...Object.keys(claimsOf(target)), ...always];
   const verbs = [...verbsOf(target).keys(), ...target.faults.map(({ name }) => name), ...RESERVED];
   const taken = [

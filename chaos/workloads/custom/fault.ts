@@ -1,7 +1,7 @@
 /** A user's fault as a kind of fault. Its function `isActive` is the proof, both of the fault and of the heal. */
 import type { Cluster } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
-import type { Check, Fault } from '../../core/fault.ts';
+import type { EvidenceCheck, Fault } from '../../core/fault.ts';
 import type { FaultKind } from '../../core/fault-kind.ts';
 import { allOrFirstError } from '../../core/util/settle.ts';
 import { StepFault } from '../../faults/parts/steps.ts';
@@ -36,7 +36,7 @@ function faultOf(name: string, nodes: readonly string[], invoke: Invoke, interru
         return outcome === 'ok' ? value : false;
       }),
     );
-  const checks = async (wanted: boolean): Promise<readonly Check[]> => {
+  const checks = async (wanted: boolean): Promise<readonly EvidenceCheck[]> => {
     const answers = await each('isActive').catch((error: unknown) => nodes.map(() => String(error)));
     return answers.map((answer, i) => ({
       claim: `isActive on ${nodes[i]} is ${wanted} (${JSON.stringify(answer)?.slice(0, 300)})`,

@@ -1,7 +1,7 @@
 /** What a user's workloads and checks record in a history. */
 import { z } from 'zod';
 import type { Call } from '../../core/history/call.ts';
-import { eventType, LongText, ShortText } from '../../core/history/op.ts';
+import { defineEvent, LongText, ShortText } from '../../core/history/op.ts';
 
 /** `f` of such a call is `<workload>.<call>`. */
 const Input = z.strictObject({ id: ShortText, client: z.int() });
@@ -12,7 +12,7 @@ export function isCustom(call: Call | null): call is CustomCall {
 }
 
 /** The submitted items that a workload lists in the end, each with how often it was processed. */
-export const LISTED = eventType(
+export const LISTED = defineEvent(
   'checks',
   'listed',
   z.strictObject({
@@ -28,7 +28,7 @@ export const LISTED = eventType(
 export type Listed = readonly (readonly [id: string, processed: number])[];
 
 /** The last try of a user's check. */
-export const CHECKED = eventType(
+export const CHECKED = defineEvent(
   'checks',
   'checked',
   z.strictObject({ name: ShortText, tries: z.int(), error: LongText.optional() }),

@@ -6,7 +6,7 @@ import { newDirectory } from '../../../test/support/directory.ts';
 import { fakeCluster, fakeTarget } from '../../../test/support/lab/fake-target.ts';
 import { sampleResults } from '../../../test/support/lab/sample-results.ts';
 import { ANY_TARGET } from '../../compose/schema.ts';
-import { defaultsOf, propertiesOf, readScenarioFile, scenarioOf } from '../../core/scenario/file.ts';
+import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../../core/scenario/file.ts';
 import type { Target } from '../../core/target.ts';
 import { LATTICE } from '../../../gate/target.ts';
 import { judgeAgain } from '../../pack/judge-again.ts';
@@ -288,7 +288,7 @@ async function played(
     null,
     JSON.stringify({ name: 'test', steps, claims: { ...usual, ...claims } }),
   );
-  const scenario = scenarioOf(file, propertiesOf([defaultsOf(schema), file]));
+  const scenario = toScenario(file, propertiesOf([defaultsOf(schema), file]));
   const target: Target = {
     ...schema,
     name: 'shop',

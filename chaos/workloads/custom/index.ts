@@ -1,12 +1,12 @@
 /** Adds a user's workloads, checks and faults to a target. */
 import type { Cluster } from '../../core/cluster.ts';
-import type { Claims } from '../../core/history/properties.ts';
-import { outcomeLane } from '../../core/lane.ts';
+import type { RunClaims } from '../../core/history/properties.ts';
+import { createOutcomeLane } from '../../core/lane.ts';
 import { claimsOf } from '../../core/scenario/file.ts';
 import type { TargetSchema } from '../../core/scenario/target-schema.ts';
 import { Budget } from '../../core/util/files.ts';
 import { untilAborted } from '../../core/util/poll.ts';
-import type { Workload } from '../../core/workload.ts';
+import type { TargetWorkload } from '../../core/workload.ts';
 import { callClaims } from '../calls.ts';
 import { checkerOf, ITEM_CLAIMS, itemCheckers } from './checkers.ts';
 import { CustomClients, SETTLE_MS } from './clients.ts';
@@ -39,8 +39,8 @@ export function extend(
       const host = hosts.find(({ outline }) => Object.hasOwn(outline[kind], name)) as Hosted;
       return untilAborted(host.invokerOn(cluster)(invocation, signal), signal).catch(() => UNENDED);
     };
-  const running: Partial<Workload> = {
-    lanes: workloads.flatMap(({ name, calls }) => calls.map((call) => outcomeLane(`${name}.${call}`))),
+  const running: Partial<TargetWorkload> = {
+    lanes: workloads.flatMap(({ name, calls }) => calls.map((call) => createOutcomeLane(`${name}.${call}`))),
     defaultClaims: {
       ...(workloads.length > 0 && { 'calls-end': CALL_LIMIT_MS }),
       ...(workloads.some(({ hasItems }) => hasItems) && {
@@ -77,7 +77,7 @@ export function extend(
 /** The workloads that judge a history with these claims. Those that the lab does not know are a user's checks. */
 export function judging(
   target: Pick<TargetSchema, 'workloads'>,
-  claims: Claims,
+  claims: RunClaims,
 ): Pick<TargetSchema, 'workloads'> {
   const known = claimsOf(withCustom(target, []));
   return withCustom(
@@ -89,9 +89,9 @@ export function judging(
 function withCustom(
   { workloads }: Pick<TargetSchema, 'workloads'>,
   checks: readonly string[],
-  running: Partial<Workload> = {},
+  running: Partial<TargetWorkload> = {},
 ): Pick<TargetSchema, 'workloads'> {
-  const custom: Workload = {
+  const custom: TargetWorkload = {
     name: 'custom',
     claims: { ...ITEM_CLAIMS, ...Object.fromEntries(checks.map((name) => [name, Budget])) },
     checkers: (claims) => [

@@ -8,20 +8,20 @@ import type { ContainerRuntimeClient } from 'testcontainers';
 import { parse } from 'yaml';
 import { BadFileError, FaultError, NodeStartError } from 'aethel-chaos/plugin';
 import {
-  clockEnvironment,
+  getClockEnvironment,
   CLOCKS_DIRECTORY,
   cloneContainer,
   ComposeCluster,
   connectEngine,
   ensureFaultsImage,
   isPodman,
-  labelsOf,
+  getRunLabels,
   lendClocks,
   runToEnd,
 } from 'aethel-chaos/docker';
 import PQueue from 'p-queue';
 import type { Capability, CloseReport } from 'aethel-chaos/plugin';
-import type { Changes, Inspection, NetworkHooks, Replica } from 'aethel-chaos/docker';
+import type { ContainerChanges, ContainerInspection, NetworkHooks, Replica } from 'aethel-chaos/docker';
 import { waitForAll } from '../../util/errors.ts';
 import { NUMBER_LABEL } from './compose-labels.ts';
 import { Bank } from '../bank.ts';
@@ -90,7 +90,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   readonly #options: LatticeOptions;
   #localImages: ReadonlySet<string> = new Set();
   /** a replica as compose made it */
-  #template: Inspection | null = null;
+  #template: ContainerInspection | null = null;
   readonly #adding = new PQueue({ concurrency: 1 });
   readonly #detached: LatticeContainer[] = [];
   #newcomers = 0;
@@ -229,7 +229,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     return this.#runInit(words.slice(0, 2).join('-'), { command: [...words] });
   }
 
-  async #runInit(name: string, changes: Changes): Promise<string> {
+  async #runInit(name: string, changes: ContainerChanges): Promise<string> {
     const init = await this.engine.container.getById(`${this.project}-init-1`).inspect();
     const job = await cloneContainer(this.engine, init, { ...changes, name: `${this.project}-${name}` });
     const { code, output } = await runToEnd(job);
@@ -241,7 +241,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     return this.isAdopted ? {} : { measureDelay: (spec) => firstBytes(spec, this.nodes) };
   }
 
-  protected nodesOf(replicas: readonly Replica[]): LatticeContainer[] {
+  protected createNodes(replicas: readonly Replica[]): LatticeContainer[] {
     return replicas
       .filter(({ serviceName }) => serviceName === LATTICE_SERVICE)
       .map(({ id, number }) => this.#nodeOf(id, number, this.#options.died));
@@ -259,7 +259,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
   /** All that the lab adds to the compose file: its labels, earlier health checks, and what the caller asked for. */
   #createOverride(files: readonly string[], healthcheck: object | undefined) {
     const { env: environment = {}, prepare } = this.#options;
-    const labels = labelsOf(this.runId);
+    const labels = getRunLabels(this.runId);
     const parts = files.map((file) => parse(readFileSync(file, 'utf8')) as Partial<Record<string, object>>);
     const labelled = (section: string): object =>
       Object.fromEntries(
@@ -282,7 +282,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     const zone = zones?.[this.nodes.indexOf(node)];
     const env = {
       ...(zone !== undefined && { AETHEL_ZONE: zone }),
-      ...(prepare?.clocks === true && clockEnvironment(node.name)),
+      ...(prepare?.clocks === true && getClockEnvironment(node.name)),
     };
     // A fault of the shared disk would hit all replicas. So that it can spare some, each gets a disk of its own.
     const own = prepare?.disks === undefined || this.#sharedDisk !== null ? null : await this.disks.create();
@@ -298,7 +298,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     assert(this.#template !== null, 'compose scales the nodes of an adopted project');
     assert(program === undefined || this.#options.prepare?.guests, 'the cluster was not prepared for guests');
     const number = this.nodes.length + 1;
-    const changes: Changes = {
+    const changes: ContainerChanges = {
       name: `${this.project}-${LATTICE_SERVICE}-${number}`,
       labels: { [NUMBER_LABEL]: String(number) },
       env,

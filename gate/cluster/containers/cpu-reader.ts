@@ -2,8 +2,8 @@
  * Reads the processor times of all nodes on the engine's machine, which may be a virtual one. One container without
  * privileges sees the processes there. Its shell stays open and starts no process for a sample.
  */
-import { FAULTS_IMAGE, labelsOf, openShell } from 'aethel-chaos/docker';
-import type { NodeModules } from 'aethel-chaos/docker';
+import { FAULTS_IMAGE, getRunLabels, openShell } from 'aethel-chaos/docker';
+import type { ContainerNodeContext } from 'aethel-chaos/docker';
 import { parseCpuTimes } from '../cpu-times.ts';
 import type { ClusterCpuTimes } from '../cpu-times.ts';
 import type { LatticeContainer } from './node.ts';
@@ -17,11 +17,11 @@ done 2>/dev/null`;
 export type CpuReader = (nodes: readonly LatticeContainer[]) => Promise<ClusterCpuTimes>;
 
 /** Its container has the run's labels, and so ends with the cluster. Call the reader once at a time. */
-export async function openCpuReader({ engine, runId }: NodeModules): Promise<CpuReader> {
+export async function openCpuReader({ engine, runId }: ContainerNodeContext): Promise<CpuReader> {
   const container = await engine.container.dockerode.createContainer({
     Image: FAULTS_IMAGE,
     User: '65534',
-    Labels: labelsOf(runId),
+    Labels: getRunLabels(runId),
     HostConfig: { PidMode: 'host', NetworkMode: 'none', CapDrop: ['ALL'], ReadonlyRootfs: true },
   });
   await container.start();

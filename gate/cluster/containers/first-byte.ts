@@ -1,5 +1,5 @@
 /** Proves a delay between nodes by the time to the first byte of a new connection. */
-import type { Check, DelaySpec } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, DelaySpec } from 'aethel-chaos/plugin';
 import type { ContainerNode } from 'aethel-chaos/docker';
 import { lungsOf } from '../lungs.ts';
 import { HTTP_PORT, P2P_PORT } from '../ports.ts';
@@ -11,7 +11,7 @@ const SLACK_MS = 3;
 export async function firstBytes(
   spec: DelaySpec,
   running: readonly ContainerNode[],
-): Promise<readonly Check[]> {
+): Promise<readonly EvidenceCheck[]> {
   const { ms, jitterMs, nodes: slow } = spec;
   const port = lungsOf(spec) === 'p2p' ? P2P_PORT : HTTP_PORT;
   const measured = running

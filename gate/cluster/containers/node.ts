@@ -1,8 +1,15 @@
 /** A container in which our node runs: what the lab can ask it and do to it beyond what any container allows. */
-import { cloneContainer, ContainerNode, fakedClock, runToEnd } from 'aethel-chaos/docker';
+import { cloneContainer, ContainerNode, createFakedClock, runToEnd } from 'aethel-chaos/docker';
 import { FaultError, NodeStartError } from 'aethel-chaos/plugin';
-import type { Answer, Death, FreezeHow, StateChange, StateChecksums, StopReport } from 'aethel-chaos/plugin';
-import type { NodeModules, NodeOptions } from 'aethel-chaos/docker';
+import type {
+  PortReaction,
+  Death,
+  FreezeMethod,
+  StateChange,
+  StateChecksums,
+  StopReport,
+} from 'aethel-chaos/plugin';
+import type { ContainerNodeContext, ContainerNodeOptions } from 'aethel-chaos/docker';
 import { getLogTail } from '../../util/errors.ts';
 import { ask, timeOf, tryWriteTo } from '../ask-node.ts';
 import type { Bank } from '../bank.ts';
@@ -17,7 +24,7 @@ const KILLED = 137;
 /** Where docker-compose.yml mounts the volume that the replicas share. */
 export const STATE_ROOT = '/var/lib/aethel';
 
-export interface LatticeModules extends NodeModules {
+export interface LatticeModules extends ContainerNodeContext {
   readonly apiToken: string | null;
   readonly bank: Bank | null;
   readonly nodes: readonly LatticeContainer[];
@@ -31,7 +38,7 @@ const ABANDONED = 'it was given up';
 
 export class LatticeContainer extends ContainerNode implements LatticeNode {
   readonly idlePorts = IDLE_PORTS;
-  readonly clock = fakedClock(this, () => timeOf({ url: this.url, apiToken: this.#lattice.apiToken }));
+  readonly clock = createFakedClock(this, () => timeOf({ url: this.url, apiToken: this.#lattice.apiToken }));
   /** It is armed with a failpoint, so an end by SIGKILL is no death. */
   expectsSigkill = false;
   readonly #lattice: LatticeModules;
@@ -44,7 +51,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   /** the last one that it had */
   #url = '';
 
-  constructor(lattice: LatticeModules, options: Omit<NodeOptions, 'ports'>) {
+  constructor(lattice: LatticeModules, options: Omit<ContainerNodeOptions, 'ports'>) {
     super(lattice, { ...options, ports: LATTICE_PORTS });
     this.#lattice = lattice;
   }
@@ -61,7 +68,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     return 'http';
   }
 
-  override get freezeMethods(): readonly FreezeHow[] {
+  override get freezeMethods(): readonly FreezeMethod[] {
     return this.#lattice.isAdopted ? super.freezeMethods : [...super.freezeMethods, 'sigstop'];
   }
 
@@ -74,7 +81,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     return this.#phase !== 'served';
   }
 
-  override ask(limitMs: number): Promise<Answer> {
+  override ask(limitMs: number): Promise<PortReaction> {
     return ask(this.isUp ? this.url : this.#url, limitMs);
   }
 

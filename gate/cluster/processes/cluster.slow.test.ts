@@ -4,7 +4,7 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { FaultUnsupportedError } from '../../../chaos/core/fault.ts';
-import type { Check } from '../../../chaos/core/fault.ts';
+import type { EvidenceCheck } from '../../../chaos/core/fault.ts';
 import { withFaults } from '../open.ts';
 import { isolate } from '../../../chaos/core/grudges.ts';
 import { startProcessCluster } from './cluster.ts';
@@ -24,7 +24,7 @@ const FAKE = fileURLToPath(new URL('../../../test/support/lab/fake-node.ts', imp
 
 /** A probe of a cut link is kept back as well; here it is the nodes' own traffic that counts. */
 const UNPROBED = { probes: false };
-const ofTheLab = ({ claim }: Check): boolean => claim.endsWith("(only the lab's probes)");
+const ofTheLab = ({ claim }: EvidenceCheck): boolean => claim.endsWith("(only the lab's probes)");
 
 async function text(url: string): Promise<string> {
   return (await fetch(url)).text();

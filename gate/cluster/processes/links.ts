@@ -4,7 +4,7 @@
  */
 import net from 'node:net';
 import { checkMatrix } from 'aethel-chaos/plugin';
-import type { Check, LinkCondition as Condition, Reach, TcpProxy } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, LinkCondition as Condition, ProbeReach, TcpProxy } from 'aethel-chaos/plugin';
 import type { Lung } from '../lungs.ts';
 
 /** The path that `from` uses to dial `to` over one lung. */
@@ -79,7 +79,7 @@ export class Links {
   }
 
   /** Every running node is dialled by every other over both lungs, through their proxies. */
-  matrix(): Promise<Check> {
+  matrix(): Promise<EvidenceCheck> {
     return checkMatrix(async () => {
       const links = this.#links().filter((link) => this.isAwake(link));
       return Promise.all(
@@ -112,16 +112,16 @@ export class Links {
   }
 }
 
-function wantedOf(conditions: readonly Condition[]): Reach {
+function wantedOf(conditions: readonly Condition[]): ProbeReach {
   if (conditions.some(({ reset }) => reset)) return 'refused';
   return conditions.some(({ silence }) => silence !== undefined) ? 'silent' : 'open';
 }
 
 /** Dials through the link's proxy. A libp2p listener sends first; an HTTP server needs a request. */
-function probe({ proxy, lung }: Link): Promise<Reach> {
+function probe({ proxy, lung }: Link): Promise<ProbeReach> {
   return new Promise((resolve) => {
     const socket = net.connect({ host: '127.0.0.1', port: proxy.port });
-    const settle = (reach: Reach): void => {
+    const settle = (reach: ProbeReach): void => {
       socket.destroy();
       resolve(reach);
     };

@@ -2,14 +2,14 @@
  * The capability `cut` of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
-import { coversPort, evidenceOf, holdsGrudge, isMutual } from 'aethel-chaos/plugin';
+import { coversPort, createEvidence, holdsGrudge, isMutual } from 'aethel-chaos/plugin';
 import type {
-  Check,
+  EvidenceCheck,
   CutSpec,
   Evidence,
   EvidenceOptions,
   Fault,
-  Injected,
+  InjectionTimes,
   LinkCondition as Condition,
   Network,
   ProxyCounts,
@@ -39,7 +39,7 @@ class LinkCut implements Fault {
   readonly #demand: Demand;
   readonly #links: Links;
   #affected: readonly Link[] = [];
-  #before: readonly Check[] = [];
+  #before: readonly EvidenceCheck[] = [];
   /** whether the nodes' own traffic was counted, before any probe of the lab; null: not checked yet */
   #isOwn: boolean | null = null;
   #missesTraffic = false;
@@ -54,7 +54,7 @@ class LinkCut implements Fault {
     this.#links = links;
   }
 
-  async inject(options: EvidenceOptions = {}): Promise<Injected> {
+  async inject(options: EvidenceOptions = {}): Promise<InjectionTimes> {
     this.#before = options.probes === false ? [] : [await this.#look('before')];
     const planned = this.#links.plan(this.#demand);
     this.#countsBefore = new Map(planned.map(({ link }) => [link, link.proxy.counts]));
@@ -73,7 +73,7 @@ class LinkCut implements Fault {
     if (!checkCounts(this.#how, own).holds) await this.#links.dial(this.#affected);
     const seen = this.#isOwn ? own : this.#seen();
     const { claim, holds } = checkCounts(this.#how, seen);
-    const checks: Check[] = [
+    const checks: EvidenceCheck[] = [
       ...this.#before,
       {
         claim: `${this.#affected.length} links are affected, and no others`,
@@ -85,7 +85,7 @@ class LinkCut implements Fault {
         : []),
       ...looks,
     ];
-    return evidenceOf(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
+    return createEvidence(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
   }
 
   async lift(): Promise<number> {
@@ -95,12 +95,12 @@ class LinkCut implements Fault {
 
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
-    const checks: Check[] = [
+    const checks: EvidenceCheck[] = [
       { claim: 'no link is affected any more', holds: this.#links.isGone(this.#demand) },
     ];
     if (options.probes !== false) checks.push(await this.#look('after'));
     const seen = this.#seen();
-    return evidenceOf(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
+    return createEvidence(checks, { count: seen.chunks + seen.dials + seen.resets, bytes: seen.bytes });
   }
 
   /** Also true if none can be expected: only idle lungs are affected, or an end of every other link is down. */
@@ -112,7 +112,7 @@ class LinkCut implements Fault {
     return (await poll(isFine, OWN_TRAFFIC)) !== null;
   }
 
-  async #look(when: 'before' | 'during' | 'after'): Promise<Check> {
+  async #look(when: 'before' | 'during' | 'after'): Promise<EvidenceCheck> {
     const { claim, holds } = await this.#links.matrix();
     return { claim: `${when}: ${claim}`, holds };
   }
@@ -140,7 +140,7 @@ function conditionOf({ grudges: held, how }: CutSpec, { from, to }: Link): Condi
   return { silence: dialler ? 'dialler' : 'target' };
 }
 
-function checkCounts(how: CutSpec['how'], { chunks, dials, resets }: ProxyCounts): Check {
+function checkCounts(how: CutSpec['how'], { chunks, dials, resets }: ProxyCounts): EvidenceCheck {
   if (how === 'reset') return { claim: `${resets} connections reset`, holds: resets > 0 };
   return { claim: `${chunks} chunks and ${dials} connection attempts dropped`, holds: chunks + dials > 0 };
 }

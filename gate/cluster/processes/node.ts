@@ -8,10 +8,10 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { changeFiles, HOG_SECONDS_MAX, NodeStartError } from 'aethel-chaos/plugin';
 import type {
-  Answer,
+  PortReaction,
   Death,
   Endpoint,
-  Hogs,
+  CpuHogs,
   NodeState,
   ProcessStatus,
   StateChange,
@@ -103,7 +103,7 @@ export class ProcessNode implements LatticeNode {
     return { state: this.#state, life: this.pid?.toString() ?? null };
   }
 
-  ask(limitMs: number): Promise<Answer> {
+  ask(limitMs: number): Promise<PortReaction> {
     return ask(this.url, limitMs);
   }
 
@@ -186,7 +186,7 @@ export class ProcessNode implements LatticeNode {
     return { launchedAt, from, to: this.url };
   }
 
-  async hog(count: number): Promise<Hogs> {
+  async hog(count: number): Promise<CpuHogs> {
     const busy = Array.from({ length: count }, () => spawnBusy(HOG_SECONDS_MAX * 1_000));
     const alive = (): readonly number[] =>
       busy

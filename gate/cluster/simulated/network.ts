@@ -1,7 +1,7 @@
 /** The capabilities `cut` and `delay` of the simulator, as packet rules. The evidence is its own state. */
-import { coversPort, evidenceOf } from 'aethel-chaos/plugin';
+import { coversPort, createEvidence } from 'aethel-chaos/plugin';
 import type {
-  Check,
+  EvidenceCheck,
   CutSpec,
   DelaySpec,
   Evidence,
@@ -28,7 +28,7 @@ interface Rule {
   /** @returns the functions that lift it */
   begin(): readonly (() => void)[];
   /** @param dropped packets dropped since the injection, including the lab's own probes */
-  checks(isOn: boolean, dropped: () => number): readonly Check[];
+  checks(isOn: boolean, dropped: () => number): readonly EvidenceCheck[];
 }
 
 export function networkOf(simulator: Simulator): Network {
@@ -46,7 +46,7 @@ function ruleFault({ kind }: FaultSpec, rule: Rule, simulator: Simulator): Fault
   let droppedBefore = 0;
   const dropped = (): number => simulator.dropped - droppedBefore;
   const evidence = (isOn: boolean): Evidence =>
-    evidenceOf(rule.checks(isOn, dropped), { count: dropped(), bytes: 0 });
+    createEvidence(rule.checks(isOn, dropped), { count: dropped(), bytes: 0 });
   const lift = async (): Promise<number> => {
     for (const end of ends) end();
     ends = [];

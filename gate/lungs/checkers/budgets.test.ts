@@ -3,13 +3,13 @@ import { header, starved } from '../../../test/support/lab/story.ts';
 import { OBSERVED } from '../../observations.ts';
 import { budgets } from './budgets.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
-import { LAB } from '../../../chaos/core/history/events.ts';
+import { LAB_EVENTS } from '../../../chaos/core/history/events.ts';
 
 const FAILOVER = { what: 'a cut off → sync_mode HTTP', budgetMs: 1_500 };
 const RECOVERY = { what: 'healed → all on P2P, new writes everywhere', budgetMs: 2_000 };
 
 function verdictOf(backend: string, times: readonly (number | null)[], more: object = {}, ...others: Op[]) {
-  const measured = times.map((ms) => LAB.measured.op({ from: 0, round: 0, ms, ...FAILOVER, ...more }));
+  const measured = times.map((ms) => LAB_EVENTS.measured.op({ from: 0, round: 0, ms, ...FAILOVER, ...more }));
   return judge(budgets, [header(backend), ...measured.map((op) => ({ ...op, time: 0 })), ...others]).verdict;
 }
 
@@ -56,7 +56,10 @@ it.each([
 });
 
 it('passes nothing that was not measured', () => {
-  const open = { ...LAB.unmeasured.op({ from: 0, why: 'it was so before', round: 0, ...FAILOVER }), time: 0 };
+  const open = {
+    ...LAB_EVENTS.unmeasured.op({ from: 0, why: 'it was so before', round: 0, ...FAILOVER }),
+    time: 0,
+  };
   expect(verdictOf('containers', [])).toBe('unknown');
   expect(verdictOf('containers', [1_000], {}, open)).toBe('unknown');
   expect(verdictOf('containers', [9_000], {}, open)).toBe('fail');

@@ -3,8 +3,16 @@
  * nodes it is three times that, on the unstarved clock; a miss below the limit is only counted. With
  * strict timing, real nodes must also meet their budgets, over enough samples.
  */
-import { judged, LAB, seriesOf, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Condition, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import { createFinding, LAB_EVENTS, getSeriesName, requireCoverage } from 'aethel-chaos/plugin';
+import type {
+  Checker,
+  CheckerState,
+  CoverageCondition,
+  Finding,
+  Op,
+  InferOp,
+  Violation,
+} from 'aethel-chaos/plugin';
 import { RECOVERY } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
@@ -21,11 +29,14 @@ export const budgets: Checker = {
  */
 export const STRICT_SAMPLES = 20;
 
-type Measured = OpOf<typeof LAB.measured>['value'] & { readonly budgetMs: number; readonly at: number };
+type Measured = InferOp<typeof LAB_EVENTS.measured>['value'] & {
+  readonly budgetMs: number;
+  readonly at: number;
+};
 
-class Budgets implements Checking {
+class Budgets implements CheckerState {
   readonly #measured: Measured[] = [];
-  readonly #unmeasured: OpOf<typeof LAB.unmeasured>['value'][] = [];
+  readonly #unmeasured: InferOp<typeof LAB_EVENTS.unmeasured>['value'][] = [];
   readonly #clock = new UnstarvedClock();
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
@@ -37,26 +48,29 @@ class Budgets implements Checking {
 
   add(op: Op): void {
     this.#clock.add(op);
-    if (LAB.unmeasured.is(op)) this.#unmeasured.push(op.value);
-    if (LAB.measured.is(op) && op.value.budgetMs !== null)
+    if (LAB_EVENTS.unmeasured.is(op)) this.#unmeasured.push(op.value);
+    if (LAB_EVENTS.measured.is(op) && op.value.budgetMs !== null)
       this.#measured.push({ ...op.value, budgetMs: op.value.budgetMs, at: op.time });
   }
 
   verdict(): Finding {
     const all = this.#measured;
     const strict = all.filter(({ isStrict }) => isStrict === true && !this.#reachability.isSimulated);
-    const kinds = [...Map.groupBy(strict, ({ what }) => seriesOf(what)).values()];
+    const kinds = [...Map.groupBy(strict, ({ what }) => getSeriesName(what)).values()];
     const tooOften = kinds.flatMap((samples) => {
       const missed = samples.filter(isMissed);
       return missed.length > Math.max(1, samples.length / STRICT_SAMPLES) ? missed : [];
     });
     const late = all.filter((one) => this.#isLate(one) || tooOften.includes(one));
     const met = all.length - all.filter(isMissed).length;
-    const finding = sometimes(
-      judged(late.map(violation), `${met} of ${all.length} budgets met`),
+    const finding = requireCoverage(
+      createFinding(late.map(violation), `${met} of ${all.length} budgets met`),
       [all.length > 0, 'nothing with a budget was measured'],
-      ...this.#unmeasured.map(({ what, why }): Condition => [false, `not measured: ${what} (${why})`]),
-      ...kinds.map(({ length: count, 0: first }): Condition => [
+      ...this.#unmeasured.map(({ what, why }): CoverageCondition => [
+        false,
+        `not measured: ${what} (${why})`,
+      ]),
+      ...kinds.map(({ length: count, 0: first }): CoverageCondition => [
         count >= STRICT_SAMPLES,
         `${first?.what ?? ''}: ${count} samples, and strict timing needs ${STRICT_SAMPLES}`,
       ]),

@@ -6,8 +6,8 @@
  * A node that has lost its state must first fetch a store of any size. Until the recovery, only `limits` bounds that.
  * A node that was down when the writer was admitted refuses the writer until it gets that admission from a member.
  */
-import { Calls, FAULT, judged, LAB, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Finding, Op, Violation } from 'aethel-chaos/plugin';
+import { CallTracker, FAULT_EVENT, createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { FACT_PREFIX } from '../../keys.ts';
 import { Reachability } from '../../reachability.ts';
@@ -32,11 +32,11 @@ interface Fact {
   readonly endedAt: number;
 }
 
-class Carried implements Checking {
+class Carried implements CheckerState {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
   readonly #clock = new UnstarvedClock();
-  readonly #calls = new Calls();
+  readonly #calls = new CallTracker();
   readonly #facts: Fact[] = [];
   /** by key, then by node: when the key became readable */
   readonly #seen = new Map<string, Map<string, number>>();
@@ -54,7 +54,7 @@ class Carried implements Checking {
     for (const { key, node, invokedAt, endedAt, outcome } of writesOf(this.#calls.add(op)))
       if (outcome === 'ok' && key.startsWith(FACT_PREFIX))
         this.#facts.push({ key, node, invokedAt, endedAt });
-    if (OBSERVED.seen.is(op) || FAULT.is(op) || LAB.limit.is(op))
+    if (OBSERVED.seen.is(op) || FAULT_EVENT.is(op) || LAB_EVENTS.limit.is(op))
       this.#watchedUntil = Math.max(this.#watchedUntil, op.time);
     if (OBSERVED.seen.is(op))
       this.#seen.set(op.value, (this.#seen.get(op.value) ?? new Map<string, number>()).set(op.node, op.time));
@@ -93,8 +93,11 @@ class Carried implements Checking {
         }
       }
     }
-    const finding = judged(violations, `${counts.arrived} arrivals, ${counts.crossed} of them across a cut`);
-    const covered = sometimes(
+    const finding = createFinding(
+      violations,
+      `${counts.arrived} arrivals, ${counts.crossed} of them across a cut`,
+    );
+    const covered = requireCoverage(
       { ...finding, promises: counts.crossed > 0 || isCutToBlame ? ['P2', 'P4'] : ['P2'] },
       [counts.arrived > 0, 'no write reached another node'],
       [counts.crossed > 0 || !periods.some((period) => this.#mustCross(period)), 'no write crossed a cut'],

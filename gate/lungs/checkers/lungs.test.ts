@@ -8,8 +8,8 @@ import { repeatsKeystream } from '../capture.ts';
 import { carried } from './carried.ts';
 import { modeHonesty } from './mode-honesty.ts';
 import { modeTraffic, privateTraffic } from './traffic.ts';
-import type { Op, OpOf } from '../../../chaos/core/history/op.ts';
-import { LAB, FAULT } from '../../../chaos/core/history/events.ts';
+import type { Op, InferOp } from '../../../chaos/core/history/op.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
 import { OBSERVED } from '../../observations.ts';
 
 const NODES = ['a', 'b', 'c'];
@@ -176,7 +176,10 @@ describe('carried', () => {
 });
 
 describe('captured traffic', () => {
-  const sent = (mode: 'P2P' | 'HTTP', captured: OpOf<typeof OBSERVED.traffic>['value']['captured']): Op => ({
+  const sent = (
+    mode: 'P2P' | 'HTTP',
+    captured: InferOp<typeof OBSERVED.traffic>['value']['captured'],
+  ): Op => ({
     ...OBSERVED.traffic.op({ mode, valueBytes: 1_000, captured }, 'a'),
     time: 1,
   });
@@ -221,11 +224,11 @@ function run(spec: FaultSpec, lines: readonly Op[]): readonly Op[] {
     ['gone', HEALED_AT + 50],
   ] as const;
   const all: readonly Op[] = [
-    { ...LAB.mark.op('steady'), time: 0 },
+    { ...LAB_EVENTS.mark.op('steady'), time: 0 },
     ...NODES.map((node) => status(node, 0, 'P2P')),
-    ...phases.map(([phase, at]) => ({ ...FAULT.op({ id: 0, phase, ...faultFacts(spec) }), time: at })),
+    ...phases.map(([phase, at]) => ({ ...FAULT_EVENT.op({ id: 0, phase, ...faultFacts(spec) }), time: at })),
     ...lines,
-    { ...LAB.mark.op('recovered'), time: END },
+    { ...LAB_EVENTS.mark.op('recovered'), time: END },
   ];
   return all.toSorted((a, b) => a.time - b.time);
 }
@@ -236,7 +239,7 @@ function status(
   mode: SyncMode,
   p2pUp = 2,
   httpUp = 2,
-): OpOf<typeof OBSERVED.status> {
+): InferOp<typeof OBSERVED.status> {
   return { ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp }, node), time: at };
 }
 

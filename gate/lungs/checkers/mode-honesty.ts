@@ -9,8 +9,8 @@
  * - it gives up no peer on HTTP that no fault has touched, apart from stalls and once in a run. The other direction or
  *   a third node would hide a broken link from every other checker.
  */
-import { judged, LAB, sometimes, unknown } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import { createFinding, LAB_EVENTS, requireCoverage, createUnknownFinding } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, InferOp, Violation } from 'aethel-chaos/plugin';
 import type { SyncMode } from '../../../node/protocol/events.ts';
 import { BUDGETS_MS } from '../../budgets.ts';
 import { Reachability } from '../../reachability.ts';
@@ -44,7 +44,7 @@ interface Span {
 /** A time in which a node gave one answer. */
 type Report = Span;
 
-class ModeHonesty implements Checking {
+class ModeHonesty implements CheckerState {
   readonly #nodes: readonly string[];
   readonly #reachability: Reachability;
   readonly #clock = new UnstarvedClock();
@@ -62,11 +62,11 @@ class ModeHonesty implements Checking {
     this.#clock.add(op);
     this.#endedAt = Math.max(this.#endedAt, op.time);
     if (OBSERVED.status.is(op) || OBSERVED.unreachable.is(op)) this.#answers.push(op);
-    if (LAB.mark.is(op) && op.value === 'steady') this.#steadyAt ??= op.time;
+    if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#steadyAt ??= op.time;
   }
 
   verdict(): Finding {
-    if (this.#steadyAt === null) return unknown('the cluster never reached a steady state');
+    if (this.#steadyAt === null) return createUnknownFinding('the cluster never reached a steady state');
     const periods = this.#reachability.periods(this.#steadyAt, this.#endedAt);
     const reports = new Map(this.#nodes.map((node) => [node, this.#reportsOf(node)]));
     const spans = this.#nodes
@@ -84,8 +84,8 @@ class ModeHonesty implements Checking {
       ({ span }) => span.mode !== 'P2P' && span.to - span.from >= BUDGETS_MS.failover,
     );
     const silent = this.#nodes.filter((node) => reports.get(node)?.length === 0);
-    const finding = sometimes(
-      judged(
+    const finding = requireCoverage(
+      createFinding(
         violations,
         `${statuses.length} status changes, ${confirmed.length} periods judged, ${other} of them outside P2P`,
       ),
@@ -96,7 +96,7 @@ class ModeHonesty implements Checking {
   }
 
   #falseAlarms(
-    statuses: readonly OpOf<typeof OBSERVED.status>[],
+    statuses: readonly InferOp<typeof OBSERVED.status>[],
     periods: readonly Period[],
   ): readonly Violation[] {
     // The nodes' own timeouts do not grow with a scenario's limits, so a starved peer really responds too late.
@@ -189,7 +189,7 @@ function within({ from, to }: Span, reports: readonly Report[]): readonly Report
     .map((report) => ({ ...report, from: Math.max(from, report.from), to: Math.min(to, report.to) }));
 }
 
-function contradictions({ time: at, node, value }: OpOf<typeof OBSERVED.status>): readonly Violation[] {
+function contradictions({ time: at, node, value }: InferOp<typeof OBSERVED.status>): readonly Violation[] {
   const { mode, p2pUp, httpUp } = value;
   const isContradiction = (mode === 'P2P' && p2pUp === 0) || (mode === 'HTTP' && httpUp === 0);
   if (!isContradiction) return [];

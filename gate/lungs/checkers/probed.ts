@@ -2,12 +2,12 @@
  * Checkers of probes. A probe is one question to a node, with the answers that are right. A wrong answer fails. No
  * answer leaves the verdict open. So does a wrong answer to a control, which shows that the other probes could work.
  */
-import { judged, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, OpOf } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, InferOp } from 'aethel-chaos/plugin';
 import type { PromiseId } from '../../promises.ts';
 import { OBSERVED } from '../../observations.ts';
 
-type Asked = OpOf<typeof OBSERVED.probe>;
+type Asked = InferOp<typeof OBSERVED.probe>;
 
 export const PROBED: readonly Checker[] = [
   probed('members-only', 'non-members are rejected', 'P6'),
@@ -36,8 +36,8 @@ export function probed(name: string, claim: string, promise: PromiseId): Checker
           const wrong = unexpected.filter(
             ({ value: { found, isControl } }) => found !== null && isControl !== true,
           );
-          return sometimes(
-            judged(
+          return requireCoverage(
+            createFinding(
               wrong.map((probe) => ({ what: inWords(probe), at: probe.time, node: probe.node })),
               `${probes.length} probes`,
             ),

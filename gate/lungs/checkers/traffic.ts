@@ -1,5 +1,5 @@
 /** What the captured traffic between members shows (../traffic.ts): which lung carries, and that nobody can read it. */
-import { judged, sometimes } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Finding } from 'aethel-chaos/plugin';
 
 import type { Traffic } from '../../observations.ts';
@@ -14,7 +14,7 @@ export const modeTraffic: Checker = {
   claim: 'writes leave a node on the port that its sync_mode names',
   promises: ['P3'],
   begin: ofTraffic((captures) =>
-    judged(
+    createFinding(
       captures
         .filter((one) => one.captured !== null && !isOnNamedLung(one))
         .map(({ node, at, mode, valueBytes, captured }) => ({
@@ -36,7 +36,7 @@ export const privateTraffic: Checker = {
   promises: ['P10'],
   needsRealNodes: true,
   begin: ofTraffic((captures) =>
-    judged(
+    createFinding(
       captures.flatMap(({ node, at, captured }) =>
         [
           ...(captured?.readable ?? []).map(
@@ -67,7 +67,7 @@ function ofTraffic(judge: (captures: readonly Capture[]) => Finding): Checker['b
         const modes = new Set(['P2P', ...captures.map(({ mode }) => mode)]);
         const isCaptured = (mode: string): boolean =>
           captures.some((one) => one.mode === mode && one.captured !== null);
-        return sometimes(
+        return requireCoverage(
           judge(captures),
           ...[...modes].map((mode) => [isCaptured(mode), `no complete capture in mode ${mode}`] as const),
         );

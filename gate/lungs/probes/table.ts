@@ -1,5 +1,5 @@
 /** Which probes go with which fault. They run on real nodes, in scenarios that claim their checker. */
-import type { Claims, Injection } from 'aethel-chaos/plugin';
+import type { RunClaims, Injection } from 'aethel-chaos/plugin';
 import { forgery } from './forgery.ts';
 import { fullDisk } from './full-disk.ts';
 import { newcomer } from './newcomer.ts';
@@ -20,7 +20,7 @@ const PROBES: Partial<Record<string, readonly [checker: string, FaultProbe]>> = 
 /** Begins the probes on the nodes that the fault affects, or on all if it affects none. */
 export async function beginProbes(
   context: Context,
-  claims: Claims,
+  claims: RunClaims,
   { spec, nodes }: Injection,
 ): Promise<readonly ProbeSteps[]> {
   const [check, probe] = PROBES[spec.kind] ?? [];

@@ -5,8 +5,8 @@
  * the node, slowed it or filled its disk does not count. Nor does time in which a node that has lost its store cannot
  * reach the members that refill it.
  */
-import { Calls, judged, LAB, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Finding, Op, Violation } from 'aethel-chaos/plugin';
+import { CallTracker, createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { excuses, FaultWindows, findRefillDelays } from '../../windows.ts';
 import { BUDGETS_MS, limitMs } from '../../budgets.ts';
 import { UnstarvedClock } from '../../unstarved-clock.ts';
@@ -36,11 +36,11 @@ interface Gap {
   readonly to: number;
 }
 
-class Availability implements Checking {
+class Availability implements CheckerState {
   readonly #windows = new FaultWindows();
   readonly #clock = new UnstarvedClock();
   readonly #nodeCount: number;
-  readonly #calls = new Calls();
+  readonly #calls = new CallTracker();
   /** by kind and node: the failures since the last success */
   readonly #open = new Map<string, Gap>();
   readonly #gaps: Gap[] = [];
@@ -57,7 +57,7 @@ class Availability implements Checking {
   add(op: Op): void {
     this.#windows.add(op);
     this.#clock.add(op);
-    if (LAB.run.is(op)) this.#backend = op.value.backend;
+    if (LAB_EVENTS.run.is(op)) this.#backend = op.value.backend;
     const call = this.#calls.add(op);
     if (!STORE.read.is(call) && !(STORE.write.is(call) && call.input.w === undefined)) return;
     if (!call.input.key.startsWith(FACT_PREFIX)) return;
@@ -88,8 +88,8 @@ class Availability implements Checking {
         violations.push({ what: `${describe(gap)} for ${ms} ms`, at: from, node });
     }
     const numbers = { unavailable_reads_ms_max: longest.reads, unavailable_writes_ms_max: longest.writes };
-    const finding = sometimes(
-      judged(
+    const finding = requireCoverage(
+      createFinding(
         violations,
         `longest gap on running nodes: ${longest.reads} ms without reads, ${longest.writes} ms without writes`,
         numbers,

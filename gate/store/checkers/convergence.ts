@@ -3,8 +3,8 @@
  * same values in the same order. Later roots may differ, because each node purges tombstones by itself.
  */
 import { hash } from 'node:crypto';
-import { judged, LAB, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Finding, Op } from 'aethel-chaos/plugin';
+import { createFinding, LAB_EVENTS, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op } from 'aethel-chaos/plugin';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { OBSERVED } from '../../observations.ts';
 
@@ -15,7 +15,7 @@ export const convergence: Checker = {
   begin: (nodes) => new Convergence(nodes),
 };
 
-class Convergence implements Checking {
+class Convergence implements CheckerState {
   readonly #nodes: readonly string[];
   readonly #finals = new Map<string, { readonly root: string; readonly values: string }>();
   readonly #marks = new Set<string>();
@@ -27,7 +27,7 @@ class Convergence implements Checking {
   }
 
   add(op: Op): void {
-    if (LAB.mark.is(op)) this.#marks.add(op.value);
+    if (LAB_EVENTS.mark.is(op)) this.#marks.add(op.value);
     for (const { key, records } of OBSERVED.entries.is(op) ? op.value : []) {
       const ids = records
         .filter(({ value, expiry }) => value !== null && expiry !== true)
@@ -51,8 +51,8 @@ class Convergence implements Checking {
       ? [{ what: `the nodes end with different states: ${roots}`, at: null, node: null }]
       : [];
     const unread = this.#nodes.filter((node) => !this.#finals.has(node));
-    return sometimes(
-      judged(violations, `final states of ${finals.length} nodes compared`),
+    return requireCoverage(
+      createFinding(violations, `final states of ${finals.length} nodes compared`),
       [unread.length === 0, `no final read of ${unread.join(', ')}`],
       [this.#marks.has('recovered'), 'a recovery from a fault'],
     );

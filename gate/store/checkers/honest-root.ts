@@ -5,8 +5,8 @@
  * The hashes follow docs/reference/protocol.md and use none of the node's code, which would hide its own bugs.
  */
 import { hash } from 'node:crypto';
-import { judged, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Finding, Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, InferOp, Violation } from 'aethel-chaos/plugin';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { OBSERVED } from '../../observations.ts';
 import type { FinalEntry } from '../../observations.ts';
@@ -21,7 +21,7 @@ export const honestRoot: Checker = {
 const BUCKET_MAX = 16;
 const DIGITS = '0123456789abcdef';
 
-class HonestRoot implements Checking {
+class HonestRoot implements CheckerState {
   readonly #unread: Set<string>;
   readonly #violations: Violation[] = [];
   /** of the node that is being read: the entries of its trie in hex, its keys with a value, and those listed wrongly */
@@ -40,8 +40,8 @@ class HonestRoot implements Checking {
   }
 
   verdict(): Finding {
-    return sometimes(
-      judged(this.#violations, `roots of up to ${this.#keys} keys recomputed`),
+    return requireCoverage(
+      createFinding(this.#violations, `roots of up to ${this.#keys} keys recomputed`),
       [this.#unread.size === 0, `no final read of ${[...this.#unread].join(', ')}`],
       [this.#keys > 0, 'a write that must survive'],
     );
@@ -64,7 +64,7 @@ class HonestRoot implements Checking {
     if (JSON.stringify(found) !== JSON.stringify(wanted)) this.#unlisted.push(key);
   }
 
-  #judge({ node, time: at, value }: OpOf<typeof OBSERVED.final>): void {
+  #judge({ node, time: at, value }: InferOp<typeof OBSERVED.final>): void {
     const { root, size, told, counts, isSteady } = value;
     const object = (what: string): void => void this.#violations.push({ what, at, node });
     const computed = digestOf(this.#leaves.toSorted(), 0);

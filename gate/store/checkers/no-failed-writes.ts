@@ -2,8 +2,8 @@
  * Every write of a client succeeds, on every node. For scenarios that must not disturb anybody. Refusals that the model
  * judges do not count, nor writes that need other members, nor those of other callers who lack the right.
  */
-import { Calls, judged, unknown } from 'aethel-chaos/plugin';
-import type { Checker, Checking, Finding, Op, Violation } from 'aethel-chaos/plugin';
+import { CallTracker, createFinding, createUnknownFinding } from 'aethel-chaos/plugin';
+import type { Checker, CheckerState, Finding, Op, Violation } from 'aethel-chaos/plugin';
 import { writesOf } from '../writes.ts';
 
 export const noFailedWrites: Checker = {
@@ -14,8 +14,8 @@ export const noFailedWrites: Checker = {
 
 const WRITES_MIN = 10;
 
-class NoFailedWrites implements Checking {
-  readonly #calls = new Calls();
+class NoFailedWrites implements CheckerState {
+  readonly #calls = new CallTracker();
   readonly #failed: Violation[] = [];
   #succeeded = 0;
 
@@ -36,7 +36,7 @@ class NoFailedWrites implements Checking {
   verdict(): Finding {
     const detail = `${this.#succeeded} writes succeeded`;
     return this.#succeeded < WRITES_MIN && this.#failed.length === 0
-      ? unknown(detail)
-      : judged(this.#failed, detail);
+      ? createUnknownFinding(detail)
+      : createFinding(this.#failed, detail);
   }
 }

@@ -2,7 +2,7 @@
  * P8: for every key there is a proof that a third party can check offline. Each proof in the history must lead to a
  * root that its node has signed, and must prove what the node answered, siblings included.
  */
-import { Calls, judged, sometimes } from 'aethel-chaos/plugin';
+import { CallTracker, createFinding, requireCoverage } from 'aethel-chaos/plugin';
 import type { Checker, Violation } from 'aethel-chaos/plugin';
 import { verifyDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { NodeId } from '../../../node/protocol/ids.ts';
@@ -15,7 +15,7 @@ export const proofs: Checker = {
   claim: 'every proof verifies offline, and proves the answer',
   promises: ['P8'],
   begin: () => {
-    const calls = new Calls();
+    const calls = new CallTracker();
     const violations: Violation[] = [];
     const counts = { present: 0, absent: 0 };
     return {
@@ -38,8 +38,11 @@ export const proofs: Checker = {
           });
       },
       verdict: () =>
-        sometimes(
-          judged(violations, `${counts.present} proofs of presence and ${counts.absent} of absence verified`),
+        requireCoverage(
+          createFinding(
+            violations,
+            `${counts.present} proofs of presence and ${counts.absent} of absence verified`,
+          ),
           [counts.present > 0, 'a proof of presence'],
           [counts.absent > 0, 'a proof of absence'],
         ),

@@ -1,6 +1,6 @@
 /** One checker for each property. All of them ask the same model. */
-import { judged, sometimes } from 'aethel-chaos/plugin';
-import type { Checker, Condition, Finding } from 'aethel-chaos/plugin';
+import { createFinding, requireCoverage } from 'aethel-chaos/plugin';
+import type { Checker, CoverageCondition, Finding } from 'aethel-chaos/plugin';
 import { PROPERTIES, SITUATIONS } from './properties.ts';
 import type { Property } from './properties.ts';
 import { StoreModel } from './store.ts';
@@ -22,13 +22,13 @@ function findingOf(property: Property, model: StoreModel): Finding {
     (situation) => [situation, model.situations.get(situation) ?? 0] as const,
   );
   const texts = counts.map(([situation, count]) => `${SITUATIONS[situation]} × ${count}`);
-  const finding = sometimes(
-    judged(
+  const finding = requireCoverage(
+    createFinding(
       model.violations.get(property) ?? [],
       `judged: ${texts.join('; ')}`,
       property === 'no-lost-writes' ? { lost: model.lostKeys.size } : {},
     ),
-    ...counts.map(([situation, count]): Condition => [count > 0, SITUATIONS[situation]]),
+    ...counts.map(([situation, count]): CoverageCondition => [count > 0, SITUATIONS[situation]]),
     [model.unread.size === 0, `no final read of ${[...model.unread].join(', ')}`],
   );
   const hasRestarts = property === 'no-lost-writes' && faults.hasRestarted(null, -Infinity, Infinity);

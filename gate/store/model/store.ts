@@ -3,8 +3,8 @@
  * (key.ts), and names the property that a wrong answer breaks. It judges when the final reads begin: a fault is
  * recorded only after it has begun.
  */
-import { Calls, LAB } from 'aethel-chaos/plugin';
-import type { Call, CallOf, Op, OpOf, Violation } from 'aethel-chaos/plugin';
+import { CallTracker, LAB_EVENTS } from 'aethel-chaos/plugin';
+import type { Call, InferCall, Op, InferOp, Violation } from 'aethel-chaos/plugin';
 import { isReserved } from '../../../node/protocol/state/reserved.ts';
 import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
 import { FaultWindows } from '../../windows.ts';
@@ -36,7 +36,7 @@ export class StoreModel {
   readonly unread: Set<string>;
   readonly #nodes: readonly string[];
   readonly #windows = new FaultWindows();
-  readonly #calls = new Calls();
+  readonly #calls = new CallTracker();
   readonly #keys = new Map<string, KeyModel>();
   /** in the order of their ends */
   readonly #reads: Read[] = [];
@@ -62,8 +62,8 @@ export class StoreModel {
     this.#wrote(writesOf(call));
     if (call !== null) this.#ended(call);
     if (OBSERVED.limits.is(op)) this.#memberTimes = op.value;
-    if (LAB.mark.is(op) && op.value === 'healed') this.#healedAt = op.time;
-    if (LAB.mark.is(op) && op.value === 'recovered')
+    if (LAB_EVENTS.mark.is(op) && op.value === 'healed') this.#healedAt = op.time;
+    if (LAB_EVENTS.mark.is(op) && op.value === 'recovered')
       this.#recoveries.push({ healedAt: this.#healedAt, at: op.time });
     if (OBSERVED.seen.is(op)) {
       const model = this.#keys.get(op.value);
@@ -175,7 +175,7 @@ export class StoreModel {
   }
 
   /** Judges the single events. The copy that they add up to is judged as a read. */
-  #judgeWatch(call: CallOf<typeof STORE.watch>, faults: Faults): void {
+  #judgeWatch(call: InferCall<typeof STORE.watch>, faults: Faults): void {
     const [{ node, invokedAt, endedAt: at }, { keys, openedAt }] = [call, call.input];
     const object = (what: string): void => this.#object('watch', `a watch on ${node} ${what}`, { node, at });
     if (call.outcome !== 'ok') {
@@ -314,7 +314,7 @@ export class StoreModel {
     );
   }
 
-  #judgeFinal({ node, time: at }: OpOf<typeof OBSERVED.final>, faults: Faults): void {
+  #judgeFinal({ node, time: at }: InferOp<typeof OBSERVED.final>, faults: Faults): void {
     const isFirst = this.unread.size === this.#nodes.length;
     for (const [key, model] of this.#keys) {
       const values = this.#final.get(key) ?? [];

@@ -11,7 +11,7 @@ import net from 'node:net';
 import path from 'node:path';
 import type { Duplex } from 'node:stream';
 import { json } from 'node:stream/consumers';
-import type { Inspection } from '../../../chaos/backends/docker/engine.ts';
+import type { ContainerInspection } from '../../../chaos/backends/docker/engine.ts';
 
 const ENGINE_SOCKET = '/run/docker.sock';
 /** For this long after the start of a container, the engine reports no host port for it. */
@@ -73,7 +73,7 @@ async function sendWithoutNewPorts(
   received: http.IncomingMessage,
   response: http.ServerResponse,
 ): Promise<void> {
-  const inspection = (await json(received).catch(() => null)) as Inspection | null;
+  const inspection = (await json(received).catch(() => null)) as ContainerInspection | null;
   if (inspection === null) {
     response.destroy();
     return;

@@ -4,13 +4,13 @@ import type { CheckResult } from '../../../chaos/core/checker.ts';
 import { MISMATCH, READBACK } from '../../../chaos/workloads/adapter/adapter-lines.ts';
 import { CheckerSet } from '../../../chaos/core/checker.ts';
 import type { Operation, Readback } from '../../../chaos/workloads/adapter/adapter-lines.ts';
-import type { Claims } from '../../../chaos/core/history/properties.ts';
+import type { RunClaims } from '../../../chaos/core/history/properties.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { opsOf } from '../../../chaos/core/history/call.ts';
 
 /** @param happened each operation stands for its two lines */
 export function checked(
-  claims: Claims,
+  claims: RunClaims,
   happened: readonly (Op | Operation | Readback)[],
 ): readonly CheckResult[] {
   const checking = new CheckerSet(

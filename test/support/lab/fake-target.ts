@@ -1,13 +1,13 @@
 /** A target of one node that needs no container engine. */
 import { pollProblem } from '../../../chaos/core/util/poll.ts';
-import { scheduled } from '../../../chaos/core/scenario/scheduled.ts';
+import { defineScenario } from '../../../chaos/core/scenario/scheduled.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
 import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts';
 import type { TargetCluster } from '../../../chaos/compose/cluster.ts';
 import { TargetFile, type Description } from '../../../chaos/compose/target.ts';
 
 export function briefKill(variables: object = {}): Scenario {
-  return scheduled({
+  return defineScenario({
     name: 'kill',
     says: 'it holds',
     settings: { variables },

@@ -1,9 +1,9 @@
 /** Made-up histories for the tests of the checkers, told step by step: as they should be, and then spoiled. */
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 import type { SyncMode } from '../../../node/protocol/events.ts';
-import type { Op, OpOf } from '../../../chaos/core/history/op.ts';
-import type { CallOf } from '../../../chaos/core/history/call.ts';
-import { LAB, FAULT } from '../../../chaos/core/history/events.ts';
+import type { Op, InferOp } from '../../../chaos/core/history/op.ts';
+import type { InferCall } from '../../../chaos/core/history/call.ts';
+import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
 import { OBSERVED } from '../../../gate/observations.ts';
 import { STORE } from '../../../gate/store/calls.ts';
 import { faultFacts } from './fault-facts.ts';
@@ -11,14 +11,17 @@ import { faultFacts } from './fault-facts.ts';
 export const NODES = ['a', 'b', 'c'];
 const ANSWER_MS = 5;
 
-type Calls = { [F in keyof typeof STORE]: CallOf<(typeof STORE)[F]> };
+type Calls = { [F in keyof typeof STORE]: InferCall<(typeof STORE)[F]> };
 type Invoke = { [F in keyof Calls]: { f: F } & Calls[F]['input'] }[keyof Calls];
 /** The type of a completion, with the fields of its value. */
 export type End = { type: Op['type']; error?: string } & NonNullable<Calls[keyof Calls]['output']>;
 
 /** The first operation of a run. */
 export function header(backend: string): Op {
-  return { ...LAB.run.op({ version: 2, runId: '', scenario: '', backend, seed: 1, nodes: NODES }), time: 0 };
+  return {
+    ...LAB_EVENTS.run.op({ version: 2, runId: '', scenario: '', backend, seed: 1, nodes: NODES }),
+    time: 0,
+  };
 }
 
 export class Story {
@@ -59,14 +62,14 @@ export class Story {
     this.lines.push({ ...OBSERVED.status.op({ mode, forced: null, p2pUp, httpUp }, node), time: at });
   }
 
-  mark(mark: OpOf<typeof LAB.mark>['value'], at: number): void {
-    this.lines.push({ ...LAB.mark.op(mark), time: at });
+  mark(mark: InferOp<typeof LAB_EVENTS.mark>['value'], at: number): void {
+    this.lines.push({ ...LAB_EVENTS.mark.op(mark), time: at });
   }
 
   fault(spec: FaultSpec, at: number, liftedAt: number, nodes: readonly string[] = []): void {
     const id = this.#faults++;
-    const phase = (phaseOf: OpOf<typeof FAULT>['value']['phase'], time: number): void =>
-      void this.lines.push({ ...FAULT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time });
+    const phase = (phaseOf: InferOp<typeof FAULT_EVENT>['value']['phase'], time: number): void =>
+      void this.lines.push({ ...FAULT_EVENT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time });
     phase('begun', at);
     phase('complete', at + 50);
     phase('lifted', liftedAt);

@@ -1,6 +1,6 @@
 /** The capability `dns`: nftables drops the answers of the resolver. */
 import type { NodesSpec } from '../../../core/fault-spec.ts';
-import type { Check } from '../../../core/fault.ts';
+import type { EvidenceCheck } from '../../../core/fault.ts';
 import type { NetworkRules } from '../network-rules.ts';
 import { within } from '../network-rules.ts';
 import type { RulePlan } from './rule-plan.ts';
@@ -21,7 +21,7 @@ async function lookUps(
   { running }: NetworkRules,
   names: readonly string[],
   isWanted: boolean,
-): Promise<readonly Check[]> {
+): Promise<readonly EvidenceCheck[]> {
   const checks = running
     .filter(({ name }) => names.includes(name))
     .map((node) =>

@@ -3,7 +3,7 @@ import { isIPv6 } from 'node:net';
 import type { CutSpec, DelaySpec, Network } from '../../../core/cluster.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
 import type { FaultSpec } from '../../../core/fault-spec.ts';
-import type { Check } from '../../../core/fault.ts';
+import type { EvidenceCheck } from '../../../core/fault.ts';
 import { FOR_EVER_MS, TEST } from '../../../core/link.ts';
 import type { ConditionOf } from '../../../core/link.ts';
 import type { NetworkRules } from '../network-rules.ts';
@@ -20,7 +20,7 @@ export interface NetworkHooks {
   /** @returns why the layout of the project rules this fault out; null: it does not */
   readonly whyNot?: (spec: FaultSpec) => string | null;
   /** Proves a delay with a request that the nodes answer. */
-  readonly measureDelay?: (spec: DelaySpec) => Promise<readonly Check[]>;
+  readonly measureDelay?: (spec: DelaySpec) => Promise<readonly EvidenceCheck[]>;
   readonly endpoints?: readonly StableEndpoint[];
 }
 

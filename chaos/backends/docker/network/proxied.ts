@@ -4,7 +4,7 @@
  */
 import type { DelaySpec, LinkFault } from '../../../core/cluster.ts';
 import { coversPort, portsInWords } from '../../../core/fault-spec.ts';
-import type { Check } from '../../../core/fault.ts';
+import type { EvidenceCheck } from '../../../core/fault.ts';
 import { TEST } from '../../../core/link.ts';
 import type { Condition, ConditionOf, Link } from '../../../core/link.ts';
 import { isTcp } from '../../../core/util/port.ts';
@@ -79,7 +79,7 @@ export function linkPlan(
 export function delayPlan(
   spec: DelaySpec,
   endpoints: readonly StableEndpoint[],
-  measure: (() => Promise<readonly Check[]>) | null,
+  measure: (() => Promise<readonly EvidenceCheck[]>) | null,
 ): RulePlan {
   const { kind, nodes, ms, jitterMs } = spec;
   const slowEnds = (...ends: readonly string[]): number => ends.filter((name) => nodes.includes(name)).length;

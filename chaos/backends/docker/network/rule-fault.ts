@@ -4,8 +4,8 @@
  */
 import type { OnPorts } from '../../../core/fault-spec.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
-import { evidenceOf } from '../../../core/fault.ts';
-import type { Check, Evidence, EvidenceOptions, Fault, Injected } from '../../../core/fault.ts';
+import { createEvidence } from '../../../core/fault.ts';
+import type { EvidenceCheck, Evidence, EvidenceOptions, Fault, InjectionTimes } from '../../../core/fault.ts';
 import { poll } from '../../../core/util/poll.ts';
 import { addressesOf, Lives, portsAt } from '../network-rules.ts';
 import type { NetworkRules, RuledNode, Standing } from '../network-rules.ts';
@@ -20,10 +20,10 @@ export class RuleFault implements Fault {
   readonly means: string;
   readonly #plan: RulePlan;
   readonly #rules: NetworkRules;
-  #before: readonly Check[] = [];
+  #before: readonly EvidenceCheck[] = [];
   /** the nodes or pairs whose own traffic was counted, before any probe of the lab; null: not checked yet */
   #own: ReadonlySet<string> | null = null;
-  #ownTraffic: readonly Check[] | null = null;
+  #ownTraffic: readonly EvidenceCheck[] | null = null;
   /** of the nodes that ran, and were not frozen, at the injection */
   #lives = new Lives([]);
   #liftFromEndpoints: (() => void) | null = null;
@@ -39,7 +39,7 @@ export class RuleFault implements Fault {
     this.#rules = rules;
   }
 
-  async inject(options: EvidenceOptions = {}): Promise<Injected> {
+  async inject(options: EvidenceOptions = {}): Promise<InjectionTimes> {
     await this.#rules.awaitRestarts();
     this.#before = await this.#look('before', options);
     this.#lives = new Lives(this.#rules.running.filter(({ state }) => state === 'running'));
@@ -57,7 +57,7 @@ export class RuleFault implements Fault {
     if (this.#plan.counted === undefined && this.#plan.proxied?.isAll === true) this.#ownTraffic = null;
     this.#ownTraffic ??= await this.#checkOwnTraffic();
     let standings = await this.#rules.read(this.#plan);
-    const checks: Check[] = [
+    const checks: EvidenceCheck[] = [
       ...this.#before,
       ...this.#ownTraffic,
       ...standings.map(inForce),
@@ -84,22 +84,22 @@ export class RuleFault implements Fault {
       count: standings.reduce((all, { stopped }) => all + stopped.packets, 0),
       bytes: standings.reduce((all, { stopped }) => all + stopped.bytes, 0),
     };
-    return evidenceOf(checks, this.#last);
+    return createEvidence(checks, this.#last);
   }
 
   async heal(options: EvidenceOptions = {}): Promise<Evidence> {
     await this.lift();
     await this.#rules.awaitRestarts();
-    const checks: Check[] = [
+    const checks: EvidenceCheck[] = [
       { claim: 'no namespace has the rules any more', holds: true },
       ...((await this.#plan.healed?.(this.#rules)) ?? []),
     ];
     checks.push(...(await this.#look('after', options)));
-    return evidenceOf(checks, this.#last);
+    return createEvidence(checks, this.#last);
   }
 
   /** The lab's probes may stand in only if the ports may be idle, or if other faults have silenced all links. */
-  async #checkOwnTraffic(): Promise<readonly Check[]> {
+  async #checkOwnTraffic(): Promise<readonly EvidenceCheck[]> {
     const [plan, rules] = [this.#plan, this.#rules];
     const { traffic } = plan;
     if (traffic === undefined) return [];
@@ -130,7 +130,10 @@ export class RuleFault implements Fault {
     for (let i = 0; i < (this.#plan.dials ?? 0); i += 1) await this.#rules.dial(quiet);
   }
 
-  async #look(when: 'before' | 'during' | 'after', { probes }: EvidenceOptions): Promise<readonly Check[]> {
+  async #look(
+    when: 'before' | 'during' | 'after',
+    { probes }: EvidenceOptions,
+  ): Promise<readonly EvidenceCheck[]> {
     const found = probes === false || this.#plan.proxied?.isAll === true ? null : await this.#rules.matrix();
     return found === null ? [] : [{ ...found, claim: `${when}: ${found.claim}` }];
   }
@@ -165,7 +168,7 @@ function keyOf({ of }: Counted): string {
 }
 
 /** Checks that the kernel has the rendered rules, and that they cover every peer that they must cover now. */
-function inForce({ node, block, rendered, listing }: Standing): Check {
+function inForce({ node, block, rendered, listing }: Standing): EvidenceCheck {
   const has = listing === null ? '' : namesOf(listing.pairs);
   const present = new Set(has.split(' '));
   return {

@@ -1,5 +1,5 @@
 /** Describes a fault as nftables rules. ./rule-fault.ts turns the description into a `Fault`. */
-import type { Check } from '../../../core/fault.ts';
+import type { EvidenceCheck } from '../../../core/fault.ts';
 import type { Demand, NetworkRules, RuledNode, Standing } from '../network-rules.ts';
 
 /** What a fault demands of the namespaces, and how it is proven beyond the rules themselves. */
@@ -12,11 +12,11 @@ export interface RulePlan extends Demand {
   readonly proxied?: Proxied;
   /** Checks of the kernel's and the proxies' counters. */
   counted?(rules: NetworkRules, standings: readonly Standing[]): readonly Counted[];
-  measured?(rules: NetworkRules, standings: readonly Standing[]): Promise<readonly Check[]>;
+  measured?(rules: NetworkRules, standings: readonly Standing[]): Promise<readonly EvidenceCheck[]>;
   /** How often the lab dials if nothing was counted. Default 0: the measurements cause enough traffic. */
   readonly dials?: number;
   /** further checks after the fault is lifted */
-  healed?(rules: NetworkRules): Promise<readonly Check[]>;
+  healed?(rules: NetworkRules): Promise<readonly EvidenceCheck[]>;
 }
 
 export interface Proxied {
@@ -36,7 +36,7 @@ interface Traffic {
 }
 
 /** A check that rests on counters. */
-export interface Counted extends Check {
+export interface Counted extends EvidenceCheck {
   /** the nodes whose traffic it counts: one, or two that are kept apart */
   readonly of: readonly string[];
 }
