@@ -1,5 +1,5 @@
 /** The arrows of docs/explanation/architecture.md: who may import whom. Run by `npm run check -- arrows`. */
-const TESTS = '\\.test\\.ts$';
+const TESTS = '\\.test\\.ts$|^\\w+/test/';
 const folder = (name) => `^node/${name}/`;
 /** The lab's levels, from the lowest up. The gate, the demo and the examples use the lab from outside. */
 const LAB_LEVELS = [
@@ -9,6 +9,8 @@ const LAB_LEVELS = [
   'api/|session/|explore/|sweep/|pack/',
   'cli/|(plugin|docker|main)\\.ts$|package\\.json$',
 ];
+/** The helpers that the tests of all packages share. They lie in the lab, whose tests must run without the rest. */
+const TEST_SUPPORT = '^chaos/test/support/';
 const LAB_API = '^chaos/(plugin|docker|api/index|api/jest)\\.ts$';
 const inLab = (levels) => `^chaos/(${levels.join('|')})`;
 /** @type {import('dependency-cruiser').IConfiguration} */
@@ -76,10 +78,10 @@ module.exports = {
     {
       name: 'sim-imports-protocol',
       severity: 'error',
-      from: { path: '^sim/' },
+      from: { path: '^sim/', pathNot: '^sim/test/' },
       to: {
         path: '^(node|chaos|gate|demo|bench|scripts)/',
-        pathNot: [folder('protocol'), '^chaos/core/util/(ddmin|whole-number)\\.ts$'],
+        pathNot: [folder('protocol'), '^chaos/core/util/(ddmin|whole-number)\\.ts$', TEST_SUPPORT],
       },
     },
     {
@@ -87,7 +89,7 @@ module.exports = {
       comment:
         'its tests may use test/support; that its other code does not, nothing-imports-bench-or-test says',
       severity: 'error',
-      from: { path: '^(chaos|gate)/' },
+      from: { path: '^(chaos|gate)/', pathNot: '^gate/test/' },
       to: {
         path: '^(node|bench|test)/',
         pathNot: ['^node/http/(schemas|openapi/document)', folder('protocol'), '^test/support/'],
@@ -127,16 +129,17 @@ module.exports = {
     },
     {
       name: 'the-lab-knows-no-lattice',
-      comment: 'chaos/plugin.test.ts looks for its words',
+      comment:
+        'nor do its tests, which pass in a copy of chaos/ alone; chaos/plugin.test.ts looks for its words',
       severity: 'error',
-      from: { path: '^chaos/', pathNot: TESTS },
-      to: { path: '^(gate|node|sim|client|ledger|demo)/' },
+      from: { path: '^chaos/' },
+      to: { path: '^(gate|node|sim|client|ledger|demo|bench|scripts|test)/' },
     },
     {
       name: 'plug-ins-use-the-public-api',
       severity: 'error',
       from: { path: '^(gate|chaos/examples)/', pathNot: TESTS },
-      to: { path: '^chaos/', pathNot: [LAB_API, '^chaos/examples/'] },
+      to: { path: '^chaos/', pathNot: [LAB_API, '^chaos/examples/', '^chaos/test/support/conda\\.ts$'] },
     },
     {
       name: 'the-demo-uses-the-public-api',
@@ -161,14 +164,14 @@ module.exports = {
     {
       name: 'demo-imports-types-and-schemas',
       severity: 'error',
-      from: { path: '^demo/' },
+      from: { path: '^demo/', pathNot: '^demo/test/' },
       to: { path: '^(node|sim|bench|scripts)/', pathNot: ['^node/http/schemas', folder('protocol')] },
     },
     {
       name: 'only-the-demo-server-uses-the-lab',
       comment: 'the rest of demo/ also runs in a browser',
       severity: 'error',
-      from: { path: '^demo/', pathNot: '^demo/server/' },
+      from: { path: '^demo/', pathNot: '^demo/(server|test)/' },
       to: { path: '^(chaos|gate|demo/server)/' },
     },
     {
@@ -204,12 +207,12 @@ module.exports = {
         path: '^(node|client|ledger|sim|chaos|gate|demo|scripts)/',
         pathNot: [TESTS, '^chaos/examples/exam/'],
       },
-      to: { path: '^(bench|test)/' },
+      to: { path: '^(bench|test|\\w+/test)/' },
     },
     {
       name: 'libp2p-lives-in-one-module',
       severity: 'error',
-      from: { pathNot: ['^node/lungs/p2p/', '^test/'] },
+      from: { pathNot: ['^node/lungs/p2p/', '^(\\w+/)?test/'] },
       to: { path: 'node_modules/(@libp2p|libp2p|@chainsafe|@multiformats)/' },
     },
   ],
@@ -217,7 +220,7 @@ module.exports = {
     parser: 'swc',
     tsPreCompilationDeps: true,
     // The parser cannot read `await using`, and no rule concerns these tests.
-    exclude: '^test/((?!lab/).*\\.system|package/endings|support/lab/lab-death)\\.ts$',
+    exclude: '(\\.system|^test/package/endings|^gate/test/support/lab-death)\\.ts$',
     doNotFollow: { path: 'node_modules' },
     enhancedResolveOptions: {
       extensions: ['.ts', '.js', '.json'],

@@ -20,7 +20,7 @@ step static default '' 'formatting, types, imports and documents are sound' \
 step test default test-programs 'every claim holds at small volume' \
   'npm test'
 step first-start default 'docker namespaces' 'the first compose command works on a new engine' \
-  'run_as_root npm run test:system -- first-start -t "$(has_program micromamba && echo current || echo installed)"'
+  'run_as_root npm run test:system -- test/first-start -t "$(has_program micromamba && echo current || echo installed)"'
 step demo default '' 'the tour of the demo passes' \
   'npm run demo -- --once'
 step browser default browser 'the control room works in a browser' \
@@ -44,48 +44,48 @@ step gate-processes full '' 'processes pass the whole gate, as far as they suppo
 step test-full full test-programs 'the claims hold at full volume: fuzzers, kills, damaged stores, planted bugs' \
   'npm run test:full'
 step cosign full '' 'cosign, a foreign verifier, accepts an evidence pack' \
-  'use_cosign; npm test -- chaos/pack/cosign'
+  'use_cosign; npm test -- gate/test/lab/cosign'
 step simulations full '' 'twenty simulated nodes keep the promises, and simulated liars harm nobody' \
   'npm run sim -- swarm --seeds 30 --nodes 20 --seconds 30
   npm run sim -- swarm --seeds 30 --nodes 20 --seconds 30 --full-mesh-max 16
   npm run sim -- liars --seeds 200'
 step lint-ci full docker 'the workflows and the scripts of CI are well-formed' \
-  'require_micromamba; npm run test:system -- ci/lint'
+  'require_micromamba; npm run test:system -- test/ci/lint'
 step templates full docker 'action.yml and gitlab.yml work with Node 20 and npm 10' \
-  'npm run test:system -- ci/steps'
+  'npm run test:system -- test/ci/steps'
 step projects full docker 'the lab judges projects that it does not know' \
-  'npm run test:system -- targets'
+  'npm run test:system -- chaos/test/targets gate/test/compose-target'
 step lab-defects full docker 'the lab notices defects between itself and a target' \
-  'npm run test:system -- lab/defects'
+  'npm run test:system -- gate/test/defects'
 step target-etcd full docker 'the lab shows what is known of etcd, and that gate is one pack' \
   'run_with_evidence target-etcd --target chaos/examples/etcd/target.yml'
 step package full docker "a release works, and so do the examples of the lab's package" \
-  'require_micromamba; npm run test:system -- package'
+  'require_micromamba; npm run test:system -- test/package'
 step second-day full docker 'upgrade, scaling and restart lose nothing' \
-  'npm run test:system -- secondday'
+  'npm run test:system -- test/secondday'
 step adversaries full docker 'members that lie harm no honest container' \
-  'npm run test:system -- lab/adversaries -t sound'
+  'npm run test:system -- gate/test/adversaries -t sound'
 step chart full docker 'Kubernetes accepts the Helm chart' \
-  'require_micromamba; npm run test:system -- kubernetes/chart'
+  'require_micromamba; npm run test:system -- test/kubernetes/chart'
 step ledger-compose full docker 'the ledger pays under compose' \
-  'npm run test:system -- ledger/compose'
+  'npm run test:system -- ledger/test/compose'
 step ledger-model full 'docker model-checker' "no state of the ledger's models spends money twice" \
-  'npm run test:system -- ledger/model'
+  'npm run test:system -- ledger/test/model'
 step compose-versions full 'docker namespaces' 'the first compose command works on the oldest and installed Compose' \
-  'require_micromamba; run_as_root npm run test:system -- first-start -t "oldest|installed"'
+  'require_micromamba; run_as_root npm run test:system -- test/first-start -t "oldest|installed"'
 step documents full 'docker namespaces http-tools' 'the commands of the README, tutorials and guides work' \
-  'run_as_root npm run test:system -- documents'
+  'run_as_root npm run test:system -- test/documents'
 step browser-compose full 'docker browser' 'the control room works under compose' \
   'DEMO=compose npm run test:browser'
 step node-versions full '' 'the npm scripts work with Node 20, 22 and 24, each with its own npm' \
-  'npm run test:system -- platforms/node-versions'
+  'npm run test:system -- test/platforms/node-versions'
 step powershell full '' "PowerShell passes the README's commands on unchanged" \
-  'require_micromamba; npm run test:system -- platforms/powershell'
+  'require_micromamba; npm run test:system -- test/platforms/powershell'
 step wine full debootstrap 'under Wine, the launcher works and jest finds the tests' \
-  'run_as_root npm run test:system -- platforms/wine'
+  'run_as_root npm run test:system -- test/platforms/wine'
 step engines full 'docker namespaces rootless-engines' \
   'the lab works on a remote engine, rootless Docker, Podman, and in a container' \
-  'require_micromamba; run_as_root npm run test:system -- platforms/engines'
+  'require_micromamba; run_as_root npm run test:system -- test/platforms/engines'
 
 # ---- nightly -----------------------------------------------------------------------------------------------------
 
@@ -96,13 +96,13 @@ step random-processes nightly '' 'processes withstand 20 minutes of random fault
 step all-pairs nightly docker 'containers withstand every pair of faults that change state' \
   'npm run chaos:pairs -- ${SEED:+--seed "$SEED"}'
 step mutants nightly docker 'the lab catches every sabotaged node' \
-  'npm run test:system -- lab/mutants'
+  'npm run test:system -- gate/test/mutants'
 step weakened-nodes nightly docker 'each adversary harms a node that lacks its defence' \
-  'npm run test:system -- lab/adversaries -t weakened'
+  'npm run test:system -- gate/test/adversaries -t weakened'
 step faults nightly docker 'every fault takes effect and heals' \
-  'npm run test:system -- faults'
+  'npm run test:system -- gate/test/faults'
 step sweep nightly docker 'a sweep finds the bugs of the shop' \
-  'npm run test:system -- sweep'
+  'npm run test:system -- test/sweep'
 for target in galera nats patroni postgres redis zookeeper; do
   step "target-$target" nightly docker "the lab shows what is known of $target" \
     "npm run chaos -- --target chaos/examples/$target/target.yml"
@@ -110,11 +110,11 @@ done
 step target-lattice nightly docker 'the lab shows what is known of the lattice, as a plain compose project' \
   'npm run chaos -- --target gate/targets/lattice/target.yml'
 step swarm nightly 'docker namespaces' 'an update of the stack on three engines loses nothing' \
-  'build_old_image aethel/node:old; run_as_root env OLD_IMAGE=aethel/node:old npm run test:system -- swarm'
+  'build_old_image aethel/node:old; run_as_root env OLD_IMAGE=aethel/node:old npm run test:system -- test/swarm'
 step kubelet nightly 'docker namespaces' 'the Helm chart runs on a real kubelet' \
-  'require_micromamba; run_as_root npm run test:system -- kubernetes/cluster'
+  'require_micromamba; run_as_root npm run test:system -- test/kubernetes/cluster'
 step firewalled nightly proxies 'a site works behind an HTTPS-only proxy' \
-  'run_as_root npm test -- test/node/firewalled'
+  'run_as_root npm test -- node/test/firewalled'
 step image nightly docker 'the image builds, which starts a node' \
   'build_image .'
 

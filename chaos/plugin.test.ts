@@ -3,7 +3,9 @@ import path from 'node:path';
 
 it("the lab has none of the lattice's words in its sources", () => {
   const cwd = import.meta.dirname;
-  const sources = globSync('**/*.{ts,pl,Dockerfile}', { cwd }).filter((file) => !file.endsWith('.test.ts'));
+  const sources = globSync('**/*.{ts,pl,Dockerfile}', { cwd, exclude: ['node_modules', 'test'] }).filter(
+    (file) => !file.endsWith('.test.ts'),
+  );
   const mentions = sources.flatMap((file) =>
     readFileSync(path.join(cwd, file), 'utf8')
       .split('\n')

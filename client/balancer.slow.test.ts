@@ -8,9 +8,9 @@ import { checkBalancer, startBalancer } from '../test/support/balancer.ts';
 import { useClosables } from '../test/support/closables.ts';
 import { startLinkedNodes, type LinkedNodes } from '../test/support/linked-nodes.ts';
 import { NodeProcess } from '../test/support/node-process.ts';
-import { volume } from '../test/support/volume.ts';
+import { volume } from '../chaos/test/support/volume.ts';
 import { LatticeClient, type ClientOptions } from './index.ts';
-import { needs } from '../test/support/requirements.ts';
+import { needs } from '../chaos/test/support/requirements.ts';
 
 const BUDGET_MS = 90_000;
 const KEYS = [

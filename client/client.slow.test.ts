@@ -3,12 +3,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
-import { throwAwayCa } from '../test/support/throw-away-ca.ts';
-import { volume } from '../test/support/volume.ts';
+import { throwAwayCa } from '../chaos/test/support/throw-away-ca.ts';
+import { volume } from '../chaos/test/support/volume.ts';
 import { environment, freePort, NodeProcess, until } from '../test/support/node-process.ts';
 import { talk } from '../test/support/talk.ts';
 import { LatticeClient, LatticeError, type Change, type Json } from './index.ts';
-import { needs, OPENSSL, SIGNALS } from '../test/support/requirements.ts';
+import { needs, OPENSSL, SIGNALS } from '../chaos/test/support/requirements.ts';
 
 const BUDGET_MS = 60_000;
 const TOKEN = '8c1f0b7e5d2a49638fb4c6e07a915d3c';

@@ -83,7 +83,7 @@ function hashOfIngredients(): string {
       ? [whole]
       : readdirSync(whole, { recursive: true, withFileTypes: true })
           .filter((entry) => entry.isFile() && !entry.name.endsWith('.test.ts'))
-          .filter((entry) => entry.parentPath !== path.join(HERE, 'server'))
+          .filter((entry) => !['server', 'test'].includes(path.relative(HERE, entry.parentPath)))
           .map((entry) => path.join(entry.parentPath, entry.name))
           .toSorted();
     for (const file of files) hash.update(`${path.relative(ROOT, file)}\n`).update(readFileSync(file));

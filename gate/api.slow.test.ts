@@ -1,6 +1,6 @@
 import path from 'node:path';
 import { readRunPlan } from '../chaos/core/run/run-directory.ts';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../chaos/test/support/directory.ts';
 import { Lab } from 'aethel-chaos';
 import { lattice } from './api.ts';
 import 'aethel-chaos/jest';

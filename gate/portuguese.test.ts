@@ -1,7 +1,7 @@
 import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { sampleResults } from '../test/support/lab/sample-results.ts';
+import { sampleResults } from '../chaos/test/support/sample-results.ts';
 import { ANY_TARGET } from '../chaos/compose/schema.ts';
 import { modeAfterCut, RECOVERY } from './budgets.ts';
 import { Verdict } from '../chaos/core/verdict.ts';
@@ -62,7 +62,7 @@ it('translates the parts of a text that vary', () => {
 
 it('has no translation of a text that the lab does not have', () => {
   const root = fileURLToPath(new URL('..', import.meta.url));
-  const files = globSync('{chaos,gate}/**/*.ts', { cwd: root }).filter(
+  const files = globSync('{chaos,gate}/**/*.ts', { cwd: root, exclude: ['*/test'] }).filter(
     (file) => !/(portuguese|\.test)\.ts$/.test(file),
   );
   const source = [...files.map((file) => readFileSync(path.join(root, file), 'utf8')), ...HYPOTHESES].join();

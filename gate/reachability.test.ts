@@ -1,4 +1,4 @@
-import { faultFacts } from '../test/support/lab/fault-facts.ts';
+import { faultFacts } from './test/support/fault-facts.ts';
 import type { FaultSpec } from '../chaos/core/fault-spec.ts';
 import { splitNodes } from '../chaos/core/grudges.ts';
 import { FAULT_EVENT } from '../chaos/core/history/events.ts';

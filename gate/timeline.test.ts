@@ -1,6 +1,6 @@
 import { LATTICE } from './target.ts';
 import { TimelineBuilder } from '../chaos/report/timeline.ts';
-import { Story, NODES } from '../test/support/lab/story.ts';
+import { Story, NODES } from './test/support/story.ts';
 import { isolate } from '../chaos/core/grudges.ts';
 import { OBSERVED } from './observations.ts';
 

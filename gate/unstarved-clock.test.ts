@@ -1,6 +1,6 @@
 import { History, createFinding } from 'aethel-chaos/plugin';
 import type { Op } from 'aethel-chaos/plugin';
-import { starved } from '../test/support/lab/story.ts';
+import { starved } from './test/support/story.ts';
 import { MACHINE_TIME } from '../chaos/core/util/time.ts';
 import { parseCpuTimes } from './cluster/cpu-times.ts';
 import { OBSERVED } from './observations.ts';

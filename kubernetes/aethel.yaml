@@ -1,4 +1,4 @@
-# Rendered from chart/ by `UPDATE=1 npm run test:system -- kubernetes/chart -t manifests`.
+# Rendered from chart/ by `UPDATE=1 npm run test:system -- test/kubernetes/chart -t manifests`.
 ---
 # Source: aethel/templates/network-policy.yaml
 # Members reach each other on both ports, clients reach the API, and the nodes reach DNS.

@@ -1,6 +1,6 @@
 import { readdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../chaos/test/support/directory.ts';
 import { archivedLines, lineOf, writeArchiveFile, type ArchiveFile } from './archive.ts';
 import { Archiver } from './archiver.ts';
 import type { Kept } from './core/book.ts';

@@ -48,8 +48,9 @@ export async function packLab(job: Job): Promise<void> {
   await writeSchemas(path.join(directory, 'schemas'));
 
   // The workspace exports its sources. As in pnpm and Yarn, `publishConfig` has the fields that differ in the tarball.
-  const { publishConfig, devDependencies: _unpublished, ...shared } = manifest;
-  await npmPack(job, { ...shared, ...publishConfig });
+  const { publishConfig, ...shared } = manifest;
+  const onlyForTests = { scripts: undefined, devDependencies: undefined, optionalDependencies: undefined };
+  await npmPack(job, { ...shared, ...onlyForTests, ...publishConfig });
 }
 
 /** JSON Schemas, with which editors complete and check the files. */

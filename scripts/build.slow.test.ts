@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, lstatSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../chaos/test/support/directory.ts';
 
 const BUILD = fileURLToPath(new URL('build.ts', import.meta.url));
 

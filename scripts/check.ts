@@ -6,7 +6,7 @@ import { Argument, Command } from 'commander';
 const PARTS = {
   format: 'oxfmt --check .',
   lint: 'oxlint --type-aware --deny-warnings .',
-  types: ['.', 'demo/page', 'test/browser', 'client'].map((each) => `tsc --noEmit -p ${each}`).join(' && '),
+  types: ['.', 'demo/page', 'demo/test', 'client'].map((each) => `tsc --noEmit -p ${each}`).join(' && '),
   arrows: 'depcruise node client ledger sim chaos gate demo scripts test bench',
   unused: 'knip',
   docs: 'node scripts/docs/main.ts',

@@ -4,8 +4,8 @@ import { copyFileSync, globSync, mkdirSync, readFileSync, realpathSync, writeFil
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import manifest from '../package.json' with { type: 'json' };
-import { newDirectory } from '../test/support/directory.ts';
-import { needs, SIGNALS } from '../test/support/requirements.ts';
+import { newDirectory } from '../chaos/test/support/directory.ts';
+import { needs, SIGNALS } from '../chaos/test/support/requirements.ts';
 
 const PINNED_PACKAGE = `node-${process.platform === 'win32' ? 'win' : process.platform}-${process.arch}`;
 

@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { noticeOf } from './licences.ts';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../chaos/test/support/directory.ts';
 
 const BUILD = fileURLToPath(new URL('build.ts', import.meta.url));
 

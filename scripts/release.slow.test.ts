@@ -3,9 +3,9 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { globSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { useDirectory } from '../test/support/directory.ts';
+import { useDirectory } from '../chaos/test/support/directory.ts';
 import { ROOT } from './packing.ts';
-import { needs, SIGNALS } from '../test/support/requirements.ts';
+import { needs, SIGNALS } from '../chaos/test/support/requirements.ts';
 
 const RELEASE = join(ROOT, 'scripts/release.ts');
 const BUDGET_MS = 120_000;

@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import net from 'node:net';
 import path from 'node:path';
 import { freePorts } from '../gate/cluster/processes/free-ports.ts';
-import { newDirectory } from '../test/support/directory.ts';
+import { newDirectory } from '../chaos/test/support/directory.ts';
 
 /** Starting two nodes and meeting take a second or two; the rest is for a busy machine. */
 const BUDGET_MS = 90_000;

@@ -11,8 +11,8 @@ import { judgeAcknowledgements } from './acknowledgements.ts';
 import { judgeStories } from './stories.ts';
 
 const SCRIPT = new URL('verify-proof.ts', import.meta.url);
-const VECTORS = new URL('../test/vectors/proof-v1.json', import.meta.url);
-const NOTES = new URL('../test/vectors/note-v1.json', import.meta.url);
+const VECTORS = new URL('../node/test/vectors/proof-v1.json', import.meta.url);
+const NOTES = new URL('../node/test/vectors/note-v1.json', import.meta.url);
 
 interface Vectors {
   readonly peer_id: string;

@@ -2,7 +2,7 @@
 import type { AckDemand } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
-import { itInFull } from '../test/support/volume.ts';
+import { itInFull } from '../chaos/test/support/volume.ts';
 import { makeHosts } from './cluster.ts';
 import { Counter } from './heal-measure.ts';
 import { topologyOf } from './topology.ts';

@@ -7,7 +7,7 @@ import type { Host } from './host.ts';
 import { below } from './rng.ts';
 import { allIn, haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
-import { volume } from '../test/support/volume.ts';
+import { volume } from '../chaos/test/support/volume.ts';
 
 const SEEDS = volume(4, 40);
 const COLLECTED_WITHIN_MS = 20_000;

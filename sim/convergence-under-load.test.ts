@@ -5,7 +5,7 @@
 import type { WriteEntry } from '../node/protocol/inputs-effects.ts';
 import { CORE_DEFAULTS } from '../node/protocol/defaults.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
-import { volume } from '../test/support/volume.ts';
+import { volume } from '../chaos/test/support/volume.ts';
 import { makeHosts } from './cluster.ts';
 import type { DiskImage } from './disk.ts';
 import type { Host } from './host.ts';

@@ -1,5 +1,5 @@
 import { PRUNED_MAX } from '../node/protocol/sync/options.ts';
-import { itInFull } from '../test/support/volume.ts';
+import { itInFull } from '../chaos/test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import { World, WORLD_DEFAULTS } from './world.ts';
 

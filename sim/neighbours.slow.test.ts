@@ -5,7 +5,7 @@ import { POLICY_DEFAULTS } from '../node/protocol/defaults.ts';
 import { allIn, freshWriteEverywhere, haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import { World, WORLD_DEFAULTS, type Rule } from './world.ts';
-import { volume } from '../test/support/volume.ts';
+import { volume } from '../chaos/test/support/volume.ts';
 
 const NODES = 30;
 const VICTIM = 0;

@@ -5,7 +5,7 @@ import type { Host, PlantedBugs } from './host.ts';
 import { run } from './run.ts';
 import type { Schedule } from './schedule.ts';
 import { World, WORLD_DEFAULTS, type Rule } from './world.ts';
-import { itInFull, volume } from '../test/support/volume.ts';
+import { itInFull, volume } from '../chaos/test/support/volume.ts';
 
 const VICTIM = 0;
 const SEEDS = volume(5, 20);

@@ -1,7 +1,7 @@
 /** A queue or a session store writes and deletes without a pause, so its members never see equal roots. */
 import { distantWorld } from '../test/support/distant-world.ts';
 import { lengthenVectors } from '../test/support/long-vector.ts';
-import { itInFull } from '../test/support/volume.ts';
+import { itInFull } from '../chaos/test/support/volume.ts';
 import { haveEqualRoots, startHosts } from './cluster.ts';
 import type { Host } from './host.ts';
 import type { World } from './world.ts';

@@ -1,7 +1,7 @@
 /** Anti-entropy between distant members whose clients never pause, so that their roots are never equal (ADR 11). */
 import { signRecord } from '../node/protocol/state/record.ts';
 import { distantWorld } from '../test/support/distant-world.ts';
-import { itInFull } from '../test/support/volume.ts';
+import { itInFull } from '../chaos/test/support/volume.ts';
 import { startHosts } from './cluster.ts';
 
 const WRITE_EVERY_MS = 25;

@@ -1,9 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { readdirSync } from 'node:fs';
 import { setImmediate } from 'node:timers/promises';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../test/support/directory.ts';
 import { Disk } from './disk.ts';
-import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
+import { needs, POSIX_SHELL } from '../test/support/requirements.ts';
 
 needs(POSIX_SHELL).it.each(['fill', 'writeUnflushed', 'losePower'] as const)(
   'refuses to %s when its mount is gone',

@@ -3,10 +3,10 @@ import { spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { newDirectory } from '../../test/support/directory.ts';
-import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
+import { newDirectory } from '../test/support/directory.ts';
+import { needs, POSIX_SHELL } from '../test/support/requirements.ts';
 
-const MAIN = fileURLToPath(new URL('../../gate/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
 const LIMIT_MS = 60_000;
 const SHOP = {
   name: 'shop',

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import https from 'node:https';
 import type { AddressInfo } from 'node:net';
 import tls from 'node:tls';
-import { throwAwayCa } from '../../test/support/throw-away-ca.ts';
+import { throwAwayCa } from '../test/support/throw-away-ca.ts';
 import type { AdapterNode } from '../workloads/adapter/adapter-types.ts';
 import { ask, Probe } from './probe.ts';
 

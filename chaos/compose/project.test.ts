@@ -3,12 +3,12 @@ import { mkdtempSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'n
 import net from 'node:net';
 import os from 'node:os';
 import path from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../test/support/directory.ts';
 import { withDisks, withVolumes } from './disks.ts';
 import { withCopiedMounts } from './mounts.ts';
 import { copyOf, Project } from './project.ts';
 import { refuseUnfit } from './refusals.ts';
-import { needs, POSIX_PATHS, SYMBOLIC_LINKS, UNIX_SOCKETS } from '../../test/support/requirements.ts';
+import { needs, POSIX_PATHS, SYMBOLIC_LINKS, UNIX_SOCKETS } from '../test/support/requirements.ts';
 
 const TARGET = {
   name: 'shop',

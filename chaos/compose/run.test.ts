@@ -1,9 +1,9 @@
 /** The files that a run leaves. The modules that need a container engine are replaced. */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
-import { briefKill, fakeCluster, fakeTarget } from '../../test/support/lab/fake-target.ts';
-import { sampleResults } from '../../test/support/lab/sample-results.ts';
+import { newDirectory } from '../test/support/directory.ts';
+import { briefKill, fakeCluster, fakeTarget } from '../test/support/fake-target.ts';
+import { sampleResults } from '../test/support/sample-results.ts';
 import { UncaughtError } from '../core/util/interrupt.ts';
 import type { TargetClusterOptions } from './cluster.ts';
 import { Project } from './project.ts';

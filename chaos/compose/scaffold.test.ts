@@ -1,7 +1,7 @@
-/** What `new` drafts without a start. test/targets/new.system.ts tests what it observes. */
+/** What `new` drafts without a start. chaos/test/targets/new.system.ts tests what it observes. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../test/support/directory.ts';
 import { Project } from './project.ts';
 import { draftOf } from './scaffold.ts';
 import { findSources } from './sources.ts';

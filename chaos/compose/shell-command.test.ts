@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import path from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../test/support/directory.ts';
 import { runShellCommand } from './shell-command.ts';
 
 /** Runs a script through the shell. The line is valid in sh and in cmd, and neither shell replaces itself with Node. */

@@ -2,7 +2,7 @@ import { globSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../test/support/directory.ts';
 import { BadFileError, parseText } from '../core/util/files.ts';
 import { readTarget } from './open.ts';
 import { Project } from './project.ts';
@@ -10,7 +10,7 @@ import { randomScenario, readScenario } from './scenarios.ts';
 import { readDescription, TargetFile } from './target.ts';
 import { scheduleOf } from '../core/run/run.ts';
 
-const ROOT = fileURLToPath(new URL('../../', import.meta.url));
+const EXAMPLES = fileURLToPath(new URL('../examples', import.meta.url));
 const SHOP = `name: shop
 compose: [compose.yml]
 services:
@@ -72,14 +72,11 @@ describe('the file of a target', () => {
     );
   });
 
-  it.each(globSync('{chaos/examples,gate/targets}/*/target.yml', { cwd: ROOT }))(
-    '%s is valid, and has a gate',
-    async (file) => {
-      // The shop has most of its scenarios as jest tests.
-      const fewer = file.includes('shop') ? 0 : 2;
-      expect((await readTarget(path.join(ROOT, file))).gate.length).toBeGreaterThan(fewer);
-    },
-  );
+  it.each(globSync('*/target.yml', { cwd: EXAMPLES }))('%s is valid, and has a gate', async (file) => {
+    // The shop has most of its scenarios as jest tests.
+    const fewer = file.includes('shop') ? 0 : 2;
+    expect((await readTarget(path.join(EXAMPLES, file))).gate.length).toBeGreaterThan(fewer);
+  });
 });
 
 describe('a network fault', () => {

@@ -1,5 +1,5 @@
 import { limits } from './limits.ts';
-import { judge } from '../../test/support/lab/judge.ts';
+import { judge } from '../test/support/judge.ts';
 import type { Op } from './history/op.ts';
 import { LAB_EVENTS } from './history/events.ts';
 

@@ -13,10 +13,9 @@ import { parseSpec } from '../core/fault-kind.ts';
 import type { Condition } from '../core/link.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { poll } from '../core/util/poll.ts';
-import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
 import { conditionsOf } from './link.ts';
-import { POSIX_TCP, needs } from '../../test/support/requirements.ts';
+import { POSIX_TCP, needs } from '../test/support/requirements.ts';
 
 const PROGRAM = fileURLToPath(new URL('../backends/proxy/proxy-program.ts', import.meta.url));
 const HOST = '127.0.0.1';
@@ -40,10 +39,18 @@ async function inThisProcess(port: number): Promise<Front> {
   return { port: await proxy.listen(), set };
 }
 
+async function findFreePort(): Promise<number> {
+  const placeholder = new TcpProxy(() => ({ host: HOST, port: 0 }));
+  const port = await placeholder.listen();
+  await placeholder.close();
+  return port;
+}
+
 async function asProgram(port: number): Promise<Front> {
   const child = spawn(process.execPath, [...NODE_FLAGS, PROGRAM], { stdio: ['pipe', 'pipe', 'inherit'] });
   cleanUps.push(() => child.kill());
-  const [remote, [listen = 0]] = [new RemoteProxy(child.stdin, child.stdout), await freePorts(1)];
+  const remote = new RemoteProxy(child.stdin, child.stdout);
+  const listen = await findFreePort();
   const route = { id: '', port, listen, sources: [HOST] };
   await remote.set('standing', [{ ...route, sources: [], condition: {} }]);
   return {

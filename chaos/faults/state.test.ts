@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../test/support/directory.ts';
 import { changeFiles } from '../backends/state.ts';
 import { NodeStartError } from '../core/cluster.ts';
 import type { Cluster, StateChange } from '../core/cluster.ts';
@@ -9,7 +9,7 @@ import { createInjector } from '../core/fault-kind.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
-import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
+import { needs, POSIX_SHELL } from '../test/support/requirements.ts';
 
 let file = '';
 

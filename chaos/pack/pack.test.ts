@@ -10,9 +10,9 @@ import type { SigningKey } from './key.ts';
 import { Manifest, MANIFEST_FORM, renderManifest } from './manifest.ts';
 import { openPack, PackRefusedError } from './open.ts';
 import { writePack } from './write.ts';
-import { newDirectory } from '../../test/support/directory.ts';
-import { checkProgram, FILE_MODES, needs, OPENSSL, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { newDirectory } from '../test/support/directory.ts';
+import { checkProgram, FILE_MODES, needs, OPENSSL, SYMBOLIC_LINKS } from '../test/support/requirements.ts';
+import { expectFileMode } from '../test/support/file-mode.ts';
 
 const RUN = { run: 'run-1', verdict: 'pass', environment: { commit: 'c'.repeat(40), dirty: false } } as const;
 const FILES = {

@@ -1,6 +1,6 @@
 import { renderJunit } from './junit.ts';
 import { abortOf } from '../core/run/abort.ts';
-import { sampleProofs, sampleResults } from '../../test/support/lab/sample-results.ts';
+import { sampleProofs, sampleResults } from '../test/support/sample-results.ts';
 
 const HOSTILE = '</testcase><script>alert(1)</script> & "\'\u0000\ud800 ]]>';
 

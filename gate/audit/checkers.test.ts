@@ -1,6 +1,6 @@
-import { faultFacts } from '../../test/support/lab/fault-facts.ts';
-import { judge } from '../../test/support/lab/judge.ts';
-import { starved } from '../../test/support/lab/story.ts';
+import { faultFacts } from '../test/support/fault-facts.ts';
+import { judge } from '../../chaos/test/support/judge.ts';
+import { starved } from '../test/support/story.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../../chaos/core/history/events.ts';
 import { OBSERVED } from '../observations.ts';
 import {

@@ -20,7 +20,7 @@ const fields = {
   from: z.string().min(1).max(200).optional().describe('the cluster starts with this image'),
 };
 
-/** The image that the example upgrades to; test/faults/next-image.ts builds it. */
+/** The image that the example upgrades to; gate/test/faults/next-image.ts builds it. */
 export const NEXT_IMAGE = `${NODE_IMAGE}-next`;
 
 export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {

@@ -1,4 +1,4 @@
-import { faultFacts } from '../../test/support/lab/fault-facts.ts';
+import { faultFacts } from '../test/support/fault-facts.ts';
 import { CheckerSet } from '../../chaos/core/checker.ts';
 import type { FaultSpec } from '../../chaos/core/fault-spec.ts';
 import { splitNodes } from '../../chaos/core/grudges.ts';

@@ -1,9 +1,9 @@
 /** The clients on three simulated nodes: their history passes every checker, and fails it when it is spoiled. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
-import { judge } from '../../test/support/lab/judge.ts';
-import { NODES } from '../../test/support/lab/small-schedule.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { judge } from '../../chaos/test/support/judge.ts';
+import { NODES } from '../../chaos/test/support/small-schedule.ts';
 import type { Checker } from '../../chaos/core/checker.ts';
 import { Op } from '../../chaos/core/history/op.ts';
 import { run } from '../../chaos/core/run/run.ts';

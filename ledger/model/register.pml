@@ -1,5 +1,5 @@
 /*
- * How the processes of one site agree on its entries (core/proposer.ts). `npm run test:system -- ledger/model` searches
+ * How the processes of one site agree on its entries (core/proposer.ts). `npm run test:system -- ledger/test/model` searches
  * every interleaving. A process may stand still for any time, which covers cuts, crashes and late messages; a restart
  * is a process that starts late. A read and a write with If-Match are one atomic step. It does not check progress.
  */

@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { ConfigError } from '../errors.ts';
 import { FAILPOINT_LOG, FAILPOINTS_FILE } from '../protocol/failpoints.ts';
 import { armFailpoints } from './failpoints.ts';

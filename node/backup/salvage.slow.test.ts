@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { extract } from 'tar';
 import { fixture, frozen } from '../../test/formats/fixtures.ts';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { readBackup } from '../../test/support/backup.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { makeTokenFile } from './api-token.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 it('makes a token once, and takes another one where the environment has it', () => {
   const file = join(newDirectory(), 'api.token');

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { AUDIT_COMMAND } from './audit-command.ts';
 import type { Call } from './command.ts';
 

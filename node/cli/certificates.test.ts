@@ -1,9 +1,9 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { lstatSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { initTls } from './certificates.ts';
-import { needs, POSIX_SHELL, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
+import { needs, POSIX_SHELL, SYMBOLIC_LINKS } from '../../chaos/test/support/requirements.ts';
 
 it('makes one authority if several commands start at once', async () => {
   const authority = newDirectory();

@@ -3,12 +3,12 @@ import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
 import { BACKED_UP, readBackup, testBackup } from '../../test/support/backup.ts';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { BackupDraft } from '../backup/draft.ts';
 import { EXIT } from '../errors.ts';
 import type { Call } from './command.ts';
 import { printBackup, saveBackup } from './download.ts';
-import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
+import { needs, SYMBOLIC_LINKS } from '../../chaos/test/support/requirements.ts';
 
 const GOOD = testBackup();
 const DIGEST_BYTES = 32;

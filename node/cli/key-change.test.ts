@@ -1,12 +1,12 @@
 import { chmodSync, readdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { fingerprintOf } from '../config/key-file.ts';
 import { KeygenError } from '../errors.ts';
 import { changeKey, type KeyStep } from './key-change.ts';
-import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { needs, SYMBOLIC_LINKS } from '../../chaos/test/support/requirements.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 const OLD = fingerprintOf(Buffer.from(CLUSTER_KEY, 'hex'));
 

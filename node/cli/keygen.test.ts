@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { KeygenError } from '../errors.ts';
 import { makeKeyFile } from './keygen.ts';
-import { newDirectory } from '../../test/support/directory.ts';
-import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 const MAIN = fileURLToPath(new URL('../main.ts', import.meta.url));
 

@@ -1,12 +1,12 @@
 import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { CLOSED, disk, type Files } from '../config/exposure.ts';
 import { readTokens } from '../config/token-file.ts';
 import { TokenError } from '../errors.ts';
 import { rightsOf, type Rights } from '../http/auth/tokens.ts';
 import { runToken } from './token-command.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 let file: string;
 beforeEach(() => {

@@ -8,7 +8,7 @@ import { limitsOf } from '../http/admission/limits.ts';
 import type { Config, Inspection } from './config.ts';
 import { CLOSED, type Exposure, type Files } from './exposure.ts';
 import type { Env } from './values.ts';
-import { volume } from '../../test/support/volume.ts';
+import { volume } from '../../chaos/test/support/volume.ts';
 
 const PEER = '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN';
 

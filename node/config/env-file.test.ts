@@ -2,7 +2,7 @@ import dotenv from 'dotenv';
 import fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
 import { readEnvFile, type EnvFile } from './env-file.ts';
-import { volume } from '../../test/support/volume.ts';
+import { volume } from '../../chaos/test/support/volume.ts';
 
 const TOKEN = 'AETHEL_API_TOKEN';
 const DIR = 'AETHEL_STATE_DIR';

@@ -1,8 +1,8 @@
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { disk, exposureOf } from './exposure.ts';
-import { FILE_MODES, needs } from '../../test/support/requirements.ts';
+import { FILE_MODES, needs } from '../../chaos/test/support/requirements.ts';
 
 const EXT4 = 0xef53;
 const TMPFS = 0x01021994;

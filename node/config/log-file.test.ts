@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { checkLogFile, prepareLogFile } from './log-file.ts';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 
 let directory: string;
 

@@ -1,8 +1,8 @@
 import { CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
-import { throwAwayCa, type ThrowAwayCa } from '../../test/support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../chaos/test/support/throw-away-ca.ts';
 import { inspectConfig } from './config.ts';
 import { CLOSED, type Exposure } from './exposure.ts';
-import { needs, OPENSSL } from '../../test/support/requirements.ts';
+import { needs, OPENSSL } from '../../chaos/test/support/requirements.ts';
 
 const CERT = { AETHEL_TLS_CERT_FILE: 'cert' };
 const KEY = { AETHEL_TLS_KEY_FILE: 'key' };

@@ -7,7 +7,7 @@ import { isExactNumber } from './request/json-scan.ts';
 import { CALLS } from './openapi/calls.ts';
 import { statusesOf } from './openapi/document.ts';
 import { Problem } from './schemas.ts';
-import { volume } from '../../test/support/volume.ts';
+import { volume } from '../../chaos/test/support/volume.ts';
 
 const lattice = new FakeLattice();
 const server = apiServer({ api: lattice }, { waitMaxMs: 5 });

@@ -1,4 +1,4 @@
-import { silentLogger } from '../../test/contract/lung-kit.ts';
+import { silentLogger } from '../test/contract/lung-kit.ts';
 import { UnreachableLog } from './unreachable-log.ts';
 
 it('a configured address is reported dead once, after 15 s of failures, and alive once', () => {

@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { checkAuditLog } from './audit-check.ts';
 import { AuditLog } from './audit-log.ts';

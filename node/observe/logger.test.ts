@@ -4,8 +4,8 @@ import { createLogger } from './logger.ts';
 import type { LoggerOptions, NodeLogger } from './logger.ts';
 import { FakeDestination } from '../../test/support/fake-destination.ts';
 import { eventually } from '../../test/support/http-client.ts';
-import { newDirectory } from '../../test/support/directory.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 describe('pretty lines', () => {
   it('have the tag before the message and the fields after it', async () => {

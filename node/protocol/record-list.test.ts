@@ -3,7 +3,7 @@ import { testCommits, testIdentity, testRecord } from '../../test/support/record
 import { ByteReader, ByteWriter, CodecError } from './codec.ts';
 import { listBytes, ListBytes, readRecords, writeRecords } from './record-list.ts';
 import { decodeRecord, signedOf, STAMP_AT, verifyRecord, type SignedRecord } from './state/record.ts';
-import { volume } from '../../test/support/volume.ts';
+import { volume } from '../../chaos/test/support/volume.ts';
 
 const BYTES_MAX = 1_048_576;
 const [ada, bob] = [testIdentity(1), testIdentity(2)];

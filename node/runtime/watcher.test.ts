@@ -1,7 +1,7 @@
 /** Watchers of a real core and driver, whose store is slow and sometimes refuses a flush. */
 import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
-import { volume } from '../../test/support/volume.ts';
+import { volume } from '../../chaos/test/support/volume.ts';
 import type { Clock, BatchWriter, Watched } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';

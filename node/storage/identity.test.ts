@@ -1,9 +1,9 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { useDirectory } from '../../test/support/directory.ts';
+import { useDirectory } from '../../chaos/test/support/directory.ts';
 import { loadOrCreateIdentity } from './identity.ts';
 import { IdentityError } from '../errors.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 describe('the identity of a node', () => {
   let parent: string;

@@ -6,16 +6,16 @@ import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
 import { open } from 'lmdb';
 import { LmdbStorage } from './lmdb-storage.ts';
-import { FULL_VOLUME, volume } from '../../test/support/volume.ts';
-import { useDirectory } from '../../test/support/directory.ts';
+import { FULL_VOLUME, volume } from '../../chaos/test/support/volume.ts';
+import { useDirectory } from '../../chaos/test/support/directory.ts';
 import {
   StorageCorruptError,
   StorageFailedError,
   StorageFormatError,
   StorageLockedError,
 } from '../errors.ts';
-import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 const WITHOUT_ROOM = fileURLToPath(new URL('../../test/support/storage-full.ts', import.meta.url));
 const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));

@@ -2,9 +2,9 @@
 import { chmodSync, mkdirSync, renameSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { needs, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
+import { needs, SYMBOLIC_LINKS } from '../../chaos/test/support/requirements.ts';
 import type { NodeId } from '../protocol/ids.ts';
 import { IDENTITY_FILE } from './identity.ts';
 import { MemberFile, readSavedMembers } from './member-file.ts';

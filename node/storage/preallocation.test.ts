@@ -5,8 +5,8 @@ import { open, type RootDatabase } from 'lmdb';
 import { Preallocation, transactionBytesMax } from './preallocation.ts';
 import { logChanges } from './stored-log.ts';
 import { testEntries } from '../../test/support/commit-log.ts';
-import { useDirectory } from '../../test/support/directory.ts';
-import { volume } from '../../test/support/volume.ts';
+import { useDirectory } from '../../chaos/test/support/directory.ts';
+import { volume } from '../../chaos/test/support/volume.ts';
 
 describe('preallocated space', () => {
   let dir: string;

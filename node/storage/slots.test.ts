@@ -4,11 +4,12 @@ import { mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { acquireSlot, type Slot } from './slots.ts';
-import { newDirectory } from '../../test/support/directory.ts';
-import { FULL_VOLUME } from '../../test/support/volume.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { FULL_VOLUME } from '../../chaos/test/support/volume.ts';
 import { StorageFailedError } from '../errors.ts';
-import { BYTE_RANGE_LOCKS, needs, SIGNALS } from '../../test/support/requirements.ts';
-import { expectFileMode } from '../../test/support/file-mode.ts';
+import { BYTE_RANGE_LOCKS } from '../../test/support/byte-range-locks.ts';
+import { needs, SIGNALS } from '../../chaos/test/support/requirements.ts';
+import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
 const TAKER = fileURLToPath(new URL('../../test/support/slot-taker.ts', import.meta.url));
 

@@ -1,6 +1,6 @@
 /** The check of a store on Windows, where a crash is an exit code. The child process and the platform are simulated. */
 import { jest } from '@jest/globals';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { useSimulatedPlatform } from '../../test/support/simulated-platform.ts';
 import { StorageFailedError } from '../errors.ts';
 import { openDatabase } from './lmdb-environment.ts';

@@ -2,10 +2,10 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { newDirectory } from '../../test/support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { lockFile, tryLock } from './file-lock.ts';
 import { runToken } from '../cli/token-command.ts';
-import { needs, OPEN_FILE_REMOVAL, SYMBOLIC_LINKS } from '../../test/support/requirements.ts';
+import { needs, OPEN_FILE_REMOVAL, SYMBOLIC_LINKS } from '../../chaos/test/support/requirements.ts';
 
 let directory: string;
 let file: string;

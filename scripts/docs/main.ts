@@ -63,7 +63,7 @@ function projectFiles(): readonly string[] {
 
 function nodeSource(): string {
   return files
-    .filter((file) => /^node\/.*\.ts$/.test(file) && !file.endsWith('.test.ts'))
+    .filter((file) => /^node\/(?!test\/).*\.ts$/.test(file) && !file.endsWith('.test.ts'))
     .map(read)
     .join('\n');
 }

@@ -6,7 +6,7 @@ import { expiryStampAfter } from '../../node/protocol/state/expiry.ts';
 import { ANYBODY } from '../../node/protocol/state/context.ts';
 import type { VerifiedRecord } from '../../node/protocol/state/record.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
-import { volume } from '../../test/support/volume.ts';
+import { volume } from '../../chaos/test/support/volume.ts';
 import { haveEqualRoots, startHosts } from '../cluster.ts';
 import type { Host } from '../host.ts';
 import { below, pick, rngOf, type Rng } from '../rng.ts';

@@ -22,7 +22,7 @@ import { Bank } from '../../gate/cluster/bank.ts';
 import type { StartReport } from '../../gate/cluster/cluster.ts';
 import { ProcessNode } from '../../gate/cluster/processes/node.ts';
 import { LATTICE } from '../../gate/target.ts';
-import { LINUX, needs } from '../support/requirements.ts';
+import { LINUX, needs } from '../../chaos/test/support/requirements.ts';
 import { readCiSteps, ROOT } from './definition.ts';
 
 const TIMEOUT_MS = 60_000;

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { needs, POSIX_SHELL } from '../support/requirements.ts';
+import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 import { ONLY_AT_NIGHT, readCiSteps, ROOT } from './definition.ts';
 
 const RUN_STEP = '.ci/run "$STEP"';
@@ -63,14 +63,15 @@ needs(POSIX_SHELL).describe('the steps', () => {
   });
 
   it('run every system test', () => {
-    const selected = readCiSteps().flatMap(
-      ({ command }) => command.match(/(?<=test:system -- )[\w/-]+/g) ?? [],
-    );
-    const tests = globSync('*/*.system.ts', { cwd: path.join(ROOT, 'test') }).map((file) =>
+    const selected = readCiSteps()
+      .flatMap(({ command }) => command.match(/(?<=test:system --)( \w[\w/-]+)+/g) ?? [])
+      .flatMap((paths) => paths.trim().split(' '));
+    const tests = globSync('{,*/}test/**/*.system.ts', { cwd: ROOT }).map((file) =>
       file.replace('.system.ts', '').replaceAll(path.sep, '/'),
     );
+    expect(tests).toContain('gate/test/mutants');
     const forgotten = tests.filter(
-      (test) => !selected.includes(test) && !selected.includes(path.dirname(test)),
+      (test) => !selected.includes(test) && !selected.includes(path.posix.dirname(test)),
     );
     expect(forgotten).toEqual([]);
   });

@@ -1,8 +1,8 @@
 /** actionlint reads GitHub's workflows, and ShellCheck the scripts of CI. Both come from conda-forge. */
 import { spawnSync } from 'node:child_process';
 import { globSync } from 'node:fs';
-import { condaFile } from '../support/conda.ts';
-import { checkProgram, needs } from '../support/requirements.ts';
+import { condaFile } from '../../chaos/test/support/conda.ts';
+import { checkProgram, needs } from '../../chaos/test/support/requirements.ts';
 
 const SILENT_SUCCESS = { status: 0, stdout: '', stderr: '' };
 

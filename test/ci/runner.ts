@@ -7,8 +7,8 @@ import { randomBytes } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
 import { localBaseImage } from '../../chaos/backends/docker/image.ts';
-import { docker, run } from '../secondday/docker.ts';
-import { deferCleanUp } from '../support/clean-up.ts';
+import { docker, run } from '../../chaos/test/support/docker.ts';
+import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
 
 /** where the runner sees this repository, without its working tree */
 export const REPOSITORY = '/repository.git';

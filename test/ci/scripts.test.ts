@@ -2,8 +2,8 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../support/directory.ts';
-import { needs, POSIX_SHELL } from '../support/requirements.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 import { readCiSteps, ROOT } from './definition.ts';
 
 const INSTALL = 'npx --yes npm@10.8.2 ci';

@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { blocksOf } from '../support/fenced-blocks.ts';
 import { GUIDES, TESTED_ELSEWHERE } from './guides.ts';
 import { stepsOf } from './steps.ts';
-import { needs, POSIX_SHELL } from '../support/requirements.ts';
+import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 
 it('follows every guide that has a command of the node', () => {
   const guides = globSync('docs/how-to/*.md')

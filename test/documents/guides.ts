@@ -5,8 +5,8 @@ export const GUIDES = ['run', 'secure', 'members', 'backup', 'monitor', 'recover
 export const TESTED_ELSEWHERE = {
   swarm: 'test/swarm',
   kubernetes: 'test/kubernetes',
-  pitch: 'test/browser',
-  'pitch.pt-BR': 'test/browser',
+  pitch: 'demo/test',
+  'pitch.pt-BR': 'demo/test',
 } as const;
 
 export const REPLICAS = 5;

@@ -12,7 +12,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { NodeClient } from '../../node/cli/node-client.ts';
 import { statusOf } from '../../node/cli/node-commands.ts';
-import { deferCleanUp } from '../support/clean-up.ts';
+import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
 import { newClone, ROOT } from '../support/new-machine.ts';
 import { Terminal } from '../support/terminal.ts';
 import { AFTER, BEFORE, GUIDES, REPLICAS } from './guides.ts';

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
-import { newDirectory } from '../support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { Terminal } from '../support/terminal.ts';
 import { follow, stepsOf } from './steps.ts';
-import { needs, POSIX_SHELL } from '../support/requirements.ts';
+import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 
 const block = (language: string, body: string): string => `\`\`\`${language}\n${body}\n\`\`\`\n`;
 

@@ -10,7 +10,7 @@ const OVERLAYS = globSync('compose/*.yml').filter((file) => !file.includes('stac
 const ALONE = OVERLAYS.filter((file) => !file.endsWith('-tls.yml'));
 const PROJECTS = [
   ...[[], ...ALONE.map((file) => [file]), OVERLAYS].map((some) => ['docker-compose.yml', ...some]),
-  ...globSync('{chaos/examples,test/targets}/*/compose.yml').map((file) => [file]),
+  ...globSync('{chaos/examples,chaos/test/targets}/*/compose.yml').map((file) => [file]),
 ].map((files) => `-f ${files.join(' -f ')}`);
 
 interface Service {

@@ -15,7 +15,7 @@ import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { decodeMembers } from '../../node/lungs/p2p/peers/peer-exchange.ts';
 import { request } from '../../node/lungs/p2p/streams/request-response.ts';
 import { decodeReply } from '../../node/protocol/sync/codec.ts';
-import { identityFrom, realClock as clock } from '../contract/lung-kit.ts';
+import { identityFrom, realClock as clock } from '../../node/test/contract/lung-kit.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../support/node-process.ts';
 import { stopAll } from '../support/p2p-stack.ts';
 import { testIdentity } from '../support/records.ts';

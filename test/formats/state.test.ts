@@ -13,7 +13,7 @@ import { checkAuditLog } from '../../node/observe/audit-check.ts';
 import { BackupReader, BackupWriter } from '../../node/protocol/backup/format.ts';
 import { decodeMetadata } from '../../node/protocol/state/metadata.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
-import { newDirectory } from '../support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startedNode, type NodeProcess } from '../support/node-process.ts';
 import { testIdentity } from '../support/records.ts';
 import { keyUrl, talk } from '../support/talk.ts';

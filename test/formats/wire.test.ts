@@ -1,6 +1,6 @@
 /**
  * Every kind of message between members: its bytes of 1.0 decode to these fields, and the fields encode to those bytes.
- * test/vectors fixes what is inside: records, commits, merges, roots and whole sessions.
+ * node/test/vectors fixes what is inside: records, commits, merges, roots and whole sessions.
  */
 import { hash } from 'node:crypto';
 import { scopedKeyOf } from '../../node/config/scope.ts';

@@ -1,7 +1,7 @@
 /** A real kube-apiserver with its etcd, on loopback, and kubectl to talk to it. */
 import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
-import { run } from '../secondday/docker.ts';
+import { run } from '../../chaos/test/support/docker.ts';
 import type { Daemons } from './daemons.ts';
 import { serverProgram, TOOLS, type Version } from './tools.ts';
 

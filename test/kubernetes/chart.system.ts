@@ -2,14 +2,15 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { parseAllDocuments } from 'yaml';
 import { z } from 'zod';
-import { newDirectory } from '../support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startApiServer, type ApiServer } from './api-server.ts';
 import { CHART, helm, MANIFESTS } from './chart.ts';
 import { Daemons } from './daemons.ts';
 import { VERSIONS } from './tools.ts';
-import { checkProgram, needs } from '../support/requirements.ts';
+import { checkProgram, needs } from '../../chaos/test/support/requirements.ts';
 
-const HEADER = '# Rendered from chart/ by `UPDATE=1 npm run test:system -- kubernetes/chart -t manifests`.';
+const HEADER =
+  '# Rendered from chart/ by `UPDATE=1 npm run test:system -- test/kubernetes/chart -t manifests`.';
 const EVERY_OPTION = `--values=${import.meta.dirname}/every-option.yaml`;
 const VALUES = [
   ['the defaults', []],

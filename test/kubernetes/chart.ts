@@ -1,6 +1,6 @@
 /** The chart's files, and Helm. */
 import path from 'node:path';
-import { run } from '../secondday/docker.ts';
+import { run } from '../../chaos/test/support/docker.ts';
 import { TOOLS } from './tools.ts';
 
 export const CHART = path.join(import.meta.dirname, '../../kubernetes/chart');

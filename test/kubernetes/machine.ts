@@ -6,7 +6,7 @@ import assert from 'node:assert';
 import { networkInterfaces } from 'node:os';
 import path from 'node:path';
 import project from '../../package.json' with { type: 'json' };
-import { run } from '../secondday/docker.ts';
+import { run } from '../../chaos/test/support/docker.ts';
 import { startApiServer, type ApiServer } from './api-server.ts';
 import type { Daemons } from './daemons.ts';
 import { NEWEST, serverProgram, TOOLS } from './tools.ts';

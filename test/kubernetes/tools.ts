@@ -1,5 +1,5 @@
 /** The programs of Kubernetes that these tests run, and their versions. */
-import { condaFile } from '../support/conda.ts';
+import { condaFile } from '../../chaos/test/support/conda.ts';
 
 /** The last three minor versions that conda-forge had in December 2026, newest first. */
 export const VERSIONS = ['1.34.3', '1.33.4', '1.32.3'] as const;

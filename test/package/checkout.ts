@@ -1,16 +1,13 @@
 /** A copy of this repository in which the lab comes from its tarball, and not from the workspace. */
-import { cpSync, mkdirSync, readdirSync, symlinkSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { extract } from 'tar';
-import { ROOT } from '../../scripts/packing.ts';
-import { run } from '../secondday/docker.ts';
-import { newDirectory } from '../support/directory.ts';
+import { newClone, ROOT } from '../support/new-machine.ts';
 
 /** @returns the directory of the copy, which has no folder chaos/ */
 export async function copyCheckoutWithLab(tarball: string): Promise<string> {
-  const checkout = newDirectory();
-  const files = await run('git', ['ls-files', '--', ':!chaos'], { cwd: ROOT });
-  for (const file of files.split('\n')) cpSync(path.join(ROOT, file), path.join(checkout, file));
+  const checkout = newClone('aethel-lattice').cwd;
+  rmSync(path.join(checkout, 'chaos'), { recursive: true });
 
   const packages = path.join(checkout, 'node_modules');
   const lab = path.join(packages, 'aethel-chaos');

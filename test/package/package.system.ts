@@ -7,11 +7,11 @@ import { VERSION } from '../../node/version.ts';
 import { deadLinks } from '../../scripts/docs/links.ts';
 import { ROOT } from '../../scripts/packing.ts';
 import { TOOLS } from '../kubernetes/tools.ts';
-import { docker, run } from '../secondday/docker.ts';
+import { docker, run } from '../../chaos/test/support/docker.ts';
 import { CLUSTER_KEY } from '../support/cluster-keys.ts';
-import { newDirectory } from '../support/directory.ts';
-import { simulatedPack } from '../support/lab/simulated-pack.ts';
-import { checkProgram, needs } from '../support/requirements.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { simulatedPack } from '../../gate/test/support/simulated-pack.ts';
+import { checkProgram, needs } from '../../chaos/test/support/requirements.ts';
 import { copyCheckoutWithLab } from './checkout.ts';
 import { Project } from './project.ts';
 
@@ -142,7 +142,7 @@ describe('the release', () => {
       (file) => read(lab, file).match(/(?<=^\/\/ )\S+\.ts$/gm) ?? [],
     );
     expect(sources).toContain('chaos/cli/cli.ts');
-    expect(sources.filter((file) => !file.startsWith('chaos/'))).toEqual([]);
+    expect(sources.filter((file) => !file.startsWith('chaos/') || file.includes('/test/'))).toEqual([]);
 
     copyFileSync(simulatedPack(), path.join(project.directory, 'pack.tar.gz'));
     expect(await project.start('aethel-chaos verify pack.tar.gz').ended).toMatchObject({

@@ -4,8 +4,8 @@ import { chmodSync, cpSync, readdirSync } from 'node:fs';
 import path from 'node:path';
 import manifest from '../../package.json' with { type: 'json' };
 import { ROOT } from '../../scripts/packing.ts';
-import { run } from '../secondday/docker.ts';
-import { newDirectory } from '../support/directory.ts';
+import { run } from '../../chaos/test/support/docker.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { Project } from './project.ts';
 
 export function useShop(): Project {

@@ -7,7 +7,7 @@ import { rmSync } from 'node:fs';
 import path from 'node:path';
 import type { Diagnosis } from '../../chaos/cli/fault-trials.ts';
 import { BUILT_IN_FAULTS } from '../../chaos/faults/index.ts';
-import { installCondaPackages } from '../support/conda.ts';
+import { installCondaPackages } from '../../chaos/test/support/conda.ts';
 import { newClone, ROOT } from '../support/new-machine.ts';
 import { COMMAND_MS_MAX, Terminal } from '../support/terminal.ts';
 

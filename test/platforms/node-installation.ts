@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { copyFileSync, mkdirSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { extract } from 'tar';
-import { newDirectory } from '../support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 
 export interface NodeRelease {
   readonly node: string;

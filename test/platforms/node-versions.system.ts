@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import manifest from '../../package.json' with { type: 'json' };
 import { newClone } from '../support/new-machine.ts';
-import { LINUX, needs } from '../support/requirements.ts';
+import { LINUX, needs } from '../../chaos/test/support/requirements.ts';
 import { Terminal } from '../support/terminal.ts';
 import { installNode, NODE_20, NODE_22, NODE_24, readRegistrySettings } from './node-installation.ts';
 

@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { PORTABLE_PAGES, readCommands } from '../documents/portable-commands.ts';
-import { condaFile } from '../support/conda.ts';
-import { newDirectory } from '../support/directory.ts';
-import { checkProgram, needs } from '../support/requirements.ts';
+import { condaFile } from '../../chaos/test/support/conda.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { checkProgram, needs } from '../../chaos/test/support/requirements.ts';
 
 /** Runs the commands with stand-ins for npm and docker. @returns the arguments that each call has received */
 function runInPowerShell(commands: readonly string[]): readonly string[] {

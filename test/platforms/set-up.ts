@@ -1,5 +1,5 @@
 /** Runs once before those tests of this folder that need no Docker engine (jest's globalSetup). */
-import { makeDirectoryOfRun } from '../support/directory.ts';
+import { makeDirectoryOfRun } from '../../chaos/test/support/directory.ts';
 
 export default function setUp(): void {
   makeDirectoryOfRun();

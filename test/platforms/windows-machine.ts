@@ -8,7 +8,7 @@ import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { open } from 'lmdb';
-import { newDirectory } from '../support/directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { newClone, ROOT } from '../support/new-machine.ts';
 import { installWindowsNode, NODE_20, readRegistrySettings } from './node-installation.ts';
 

@@ -1,7 +1,7 @@
 /** The commands on Windows, as far as Wine can show them. The machine has Node 20 and npm 10. */
 import { globSync } from 'node:fs';
 import { ROOT } from '../support/new-machine.ts';
-import { checkProgram, LINUX, needs, ROOT_USER } from '../support/requirements.ts';
+import { checkProgram, LINUX, needs, ROOT_USER } from '../../chaos/test/support/requirements.ts';
 import { WindowsMachine } from './windows-machine.ts';
 
 const X64 = { description: 'an x86-64 processor', isMet: process.arch === 'x64' };

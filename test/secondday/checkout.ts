@@ -5,10 +5,10 @@ import path from 'node:path';
 import { CHECKOUT, NODE_IMAGE } from '../../gate/cluster/containers/image.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import type { StatusResponse } from '../../node/http/schemas.ts';
-import { deferCleanUp } from '../support/clean-up.ts';
-import { newDirectory } from '../support/directory.ts';
+import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { talk } from '../support/talk.ts';
-import { docker, linesOf } from './docker.ts';
+import { docker, linesOf } from '../../chaos/test/support/docker.ts';
 
 export interface Replica {
   readonly url: string;

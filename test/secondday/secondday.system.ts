@@ -11,7 +11,7 @@ import { keyUrl, talk } from '../support/talk.ts';
 import { audit } from './audit.ts';
 import { Checkout } from './checkout.ts';
 import type { Replica } from './checkout.ts';
-import { docker, linesOf } from './docker.ts';
+import { docker, linesOf } from '../../chaos/test/support/docker.ts';
 import { freshWrites, Writer } from './writer.ts';
 
 const REPLICAS = 5;

@@ -4,9 +4,9 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { delimiter, join } from 'node:path';
-import { newDirectory } from './directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { freePort, until } from './node-process.ts';
-import type { Requirement } from './requirements.ts';
+import type { Requirement } from '../../chaos/test/support/requirements.ts';
 
 export type Program = 'nginx' | 'haproxy';
 

@@ -9,7 +9,7 @@ import { execFileSync } from 'node:child_process';
 import { renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { makeDirectoryOfRun } from './directory.ts';
+import { makeDirectoryOfRun } from '../../chaos/test/support/directory.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 

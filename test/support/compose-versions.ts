@@ -1,7 +1,7 @@
 /** The oldest supported Compose and the current one, from conda-forge, as plugins of the docker command. */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { condaFile } from './conda.ts';
+import { condaFile } from '../../chaos/test/support/conda.ts';
 
 export const COMPOSE_VERSIONS = { oldest: '2.26.1', current: '5.5.1' } as const;
 const BUILDX = '0.34.1';

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { COMPOSE_VERSIONS, installCompose } from './compose-versions.ts';
-import { newDirectory } from './directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { Terminal } from './terminal.ts';
 
 export const ROOT = fileURLToPath(new URL('../..', import.meta.url));

@@ -11,7 +11,7 @@ import { fileURLToPath } from 'node:url';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { CLUSTER_KEY } from './cluster-keys.ts';
-import { newDirectory, removeDirectory } from './directory.ts';
+import { newDirectory, removeDirectory } from '../../chaos/test/support/directory.ts';
 import { talk } from './talk.ts';
 
 /** The bundle that jest made (test/support/build-node.ts); the sources outside of jest. */

@@ -9,7 +9,7 @@ import { P2P_DEFAULTS } from '../../node/lungs/p2p/options.ts';
 import { assembleStack, startStack } from '../../node/lungs/p2p/libp2p/stack.ts';
 import type { Connection, Muxer, SecuredConnection, Stack } from '../../node/lungs/p2p/libp2p/types.ts';
 import type { Clock } from '../../node/ports.ts';
-import { identityFrom, realClock, until } from '../contract/lung-kit.ts';
+import { identityFrom, realClock, until } from '../../node/test/contract/lung-kit.ts';
 
 /** @param running gets the stack. The test stops all that are in it */
 export async function startTestStack(

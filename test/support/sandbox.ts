@@ -6,7 +6,7 @@ import assert from 'node:assert';
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
-import { deferCleanUp } from './clean-up.ts';
+import { deferCleanUp } from '../../chaos/test/support/clean-up.ts';
 
 interface SandboxOptions {
   /** Fills the directory. @returns the arguments of `unshare` */

@@ -1,7 +1,7 @@
 /** Runs once before the tests on Docker (jest's globalSetup). Without a registry, projects build on the local image. */
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
 import { localBaseImage } from '../../chaos/backends/docker/image.ts';
-import { makeDirectoryOfRun } from './directory.ts';
+import { makeDirectoryOfRun } from '../../chaos/test/support/directory.ts';
 
 export default async function setUpDocker(): Promise<void> {
   makeDirectoryOfRun();

@@ -5,7 +5,7 @@ import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { stripVTControlCharacters } from 'node:util';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { newDirectory } from './directory.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
 
 /** Enough for the whole gate on a busy machine. */
 export const COMMAND_MS_MAX = 1_800_000;

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { docker, run } from '../secondday/docker.ts';
+import { docker, run } from '../../chaos/test/support/docker.ts';
 
 const SCRIPT = fileURLToPath(new URL('machine.sh', import.meta.url));
 const SITES = ['lisbon', 'porto', 'faro'];

@@ -1,5 +1,5 @@
 /**
- * `npm run test:system -- swarm`: compose/stack.yml on a Swarm of three engines, in a network that has no way out.
+ * `npm run test:system -- test/swarm`: compose/stack.yml on a Swarm of three engines, in a network that has no way out.
  * The engine of this machine only builds and exports the image. Needs root, dockerd, iproute2 and iptables.
  *
  * OLD_IMAGE names the image before the update. By default that is the image of this source under another name.
@@ -7,7 +7,7 @@
 import path from 'node:path';
 import { connectEngine } from '../../chaos/backends/docker/engine.ts';
 import { ensureNodeImage, NODE_IMAGE } from '../../gate/cluster/containers/image.ts';
-import { docker } from '../secondday/docker.ts';
+import { docker } from '../../chaos/test/support/docker.ts';
 import { useSandbox } from '../support/sandbox.ts';
 
 const play = useSandbox({

@@ -1,7 +1,7 @@
 /** `sweep` on chaos/examples/shop, with one workload and no hand-written fault. All of it takes about an hour. */
 import { poll } from '../../chaos/core/util/poll.ts';
 import { besideBusyLoops, useShop } from '../package/shop.ts';
-import { docker } from '../secondday/docker.ts';
+import { docker } from '../../chaos/test/support/docker.ts';
 
 const SWEEP = 'aethel-chaos sweep --target target.yml';
 const LIMIT_MS = 1_800_000;

@@ -1,11 +1,11 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { newDirectory } from '../../../test/support/directory.ts';
-import { checkProgram, needs, UNIX_SOCKETS } from '../../../test/support/requirements.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { checkProgram, needs, UNIX_SOCKETS } from '../../test/support/requirements.ts';
 import { findSelectedEngine } from './docker-context.ts';
 
-const MAIN = fileURLToPath(new URL('../../../gate/main.ts', import.meta.url));
+const MAIN = fileURLToPath(new URL('../../main.ts', import.meta.url));
 
 it('spells a named pipe so that it survives as a URL', async () => {
   const selected = await findSelectedEngine({ DOCKER_HOST: 'npipe:////./pipe/dockerDesktopLinuxEngine' });

@@ -9,8 +9,8 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { troubleHere, troubleWithDockerHost } from './engine-trouble.ts';
 import type { EngineTrouble } from './engine-trouble.ts';
-import { newDirectory } from '../../../test/support/directory.ts';
-import { needs, UNIX_SOCKETS } from '../../../test/support/requirements.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { needs, UNIX_SOCKETS } from '../../test/support/requirements.ts';
 
 describe('an engine that is not to be reached', () => {
   const directory = newDirectory();

@@ -134,7 +134,8 @@ function filesOf(context: string, name: string): readonly string[] {
   if (statSync(path.join(context, name)).isFile()) return [name];
   return readdirSync(path.join(context, name), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile() && !entry.name.endsWith('.test.ts'))
-    .map((entry) => path.relative(context, path.join(entry.parentPath, entry.name)));
+    .map((entry) => path.relative(context, path.join(entry.parentPath, entry.name)))
+    .filter((file) => !file.startsWith(path.join(name, 'test', path.sep)));
 }
 
 async function dockerBuild(args: readonly string[], signal: AbortSignal | undefined): Promise<void> {

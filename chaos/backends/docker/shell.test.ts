@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { Shell, ShellPool, SHELLS_MAX } from './shell.ts';
-import { needs, POSIX_SHELL } from '../../../test/support/requirements.ts';
+import { needs, POSIX_SHELL } from '../../test/support/requirements.ts';
 
 function started() {
   const bash = spawn('bash', { stdio: ['pipe', 'pipe', 'ignore'] });

@@ -4,8 +4,8 @@ import fc from 'fast-check';
 import { History } from './history.ts';
 import { HistoryUnreadableError, Op } from './op.ts';
 import { readHistory } from './read.ts';
-import { newDirectory } from '../../../test/support/directory.ts';
-import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { faultFacts } from '../../test/support/fault-facts.ts';
 import { CallTracker } from './call.ts';
 import { LAB_EVENTS, FAULT_EVENT } from './events.ts';
 

@@ -1,6 +1,6 @@
 import { isolate } from '../grudges.ts';
 import fc from 'fast-check';
-import { scheduleOf } from '../../../test/support/lab/small-schedule.ts';
+import { scheduleOf } from '../../test/support/small-schedule.ts';
 import { withLeader, Schedule } from './schedule.ts';
 
 it('cuts the real leader off, also from services that are no nodes', () => {

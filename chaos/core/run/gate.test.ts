@@ -1,10 +1,9 @@
 /** The gate and its reports, with runs that only return prepared results. */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
-import { newDirectory } from '../../../test/support/directory.ts';
-import { sampleResults } from '../../../test/support/lab/sample-results.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { sampleResults } from '../../test/support/sample-results.ts';
 import { recoveryFrom } from '../history/measures.ts';
-import { TRANSLATIONS } from '../../../gate/portuguese.ts';
 import type { Results } from './results.ts';
 import { runGateAndReport } from '../../report/write.ts';
 import type { Target } from '../target.ts';
@@ -185,7 +184,7 @@ async function gateOf(
       },
       P2: { says: 'the nodes converge' },
     },
-    translations: TRANSLATIONS,
+    translations: { 'acknowledged writes survive': 'escritas confirmadas sobrevivem' },
     ...(name === undefined && { budgetsSay: 'A missed budget may pass.' }),
     gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
     workloads: [],

@@ -1,6 +1,6 @@
 /** Real bugs that their authors have fixed. Both versions of each can be installed. */
 import path from 'node:path';
-import { condaFile } from '../../../test/support/conda.ts';
+import { condaFile } from '../../test/support/conda.ts';
 
 export interface Bug {
   readonly report: string;

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
-import { sampleProofs, sampleResults, sampleTimeline } from '../../../test/support/lab/sample-results.ts';
+import { sampleProofs, sampleResults, sampleTimeline } from '../../test/support/sample-results.ts';
 import { renderReport } from './run-report.ts';
 import { createOutcomeLane } from '../../core/lane.ts';
 import { TimelineBuilder } from '../timeline.ts';
-import { volume } from '../../../test/support/volume.ts';
+import { volume } from '../../test/support/volume.ts';
 
 const HOSTILE = `"'></title></style></script><script>alert(1)</script><img src=x onerror=alert(1)>&\u202e\u0000\ud800`;
 

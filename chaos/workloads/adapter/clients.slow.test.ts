@@ -16,7 +16,7 @@ import { factsOf } from '../../core/fault-kind.ts';
 import { FAULT_EVENT } from '../../core/history/events.ts';
 import { BUILT_IN_FAULTS } from '../../faults/index.ts';
 import { Secrets } from '../../core/util/secrets.ts';
-import { checked } from '../../../test/support/lab/adapter-history.ts';
+import { checked } from '../../test/support/adapter-history.ts';
 import { ask, Probe } from '../../compose/probe.ts';
 import type { Op } from '../../core/history/op.ts';
 

@@ -1,5 +1,5 @@
-import { checked } from '../../../test/support/lab/adapter-history.ts';
-import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
+import { checked } from '../../test/support/adapter-history.ts';
+import { faultFacts } from '../../test/support/fault-facts.ts';
 import type { Operation, Readback } from './adapter-lines.ts';
 import type { RunClaims } from '../../core/history/properties.ts';
 import type { Op } from '../../core/history/op.ts';

@@ -1,6 +1,6 @@
 import type { Operation } from './adapter-lines.ts';
-import { opsOfAdapter } from '../../../test/support/lab/adapter-history.ts';
-import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
+import { opsOfAdapter } from '../../test/support/adapter-history.ts';
+import { faultFacts } from '../../test/support/fault-facts.ts';
 import { ednOf } from '../../report/jepsen.ts';
 import { jepsenWorkloadsOf } from './jepsen.ts';
 import type { Op } from '../../core/history/op.ts';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { seeded } from '../../core/util/seeded.ts';
 import { decide } from './linearizability.ts';
 import type { RegisterOperation } from './linearizability.ts';
-import { itInFull } from '../../../test/support/volume.ts';
+import { itInFull } from '../../test/support/volume.ts';
 
 /** `w a 0 5`, `r - 6 7` (no value), `cas a>b 8 9`; at the end `?`: unknown, `!`: refused, `≠`: a mismatch. */
 function historyOf(...lines: readonly string[]): readonly RegisterOperation[] {

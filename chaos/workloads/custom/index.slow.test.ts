@@ -2,13 +2,12 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { newDirectory } from '../../../test/support/directory.ts';
-import { fakeCluster, fakeTarget } from '../../../test/support/lab/fake-target.ts';
-import { sampleResults } from '../../../test/support/lab/sample-results.ts';
+import { newDirectory } from '../../test/support/directory.ts';
+import { fakeCluster, fakeTarget } from '../../test/support/fake-target.ts';
+import { sampleResults } from '../../test/support/sample-results.ts';
 import { ANY_TARGET } from '../../compose/schema.ts';
 import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../../core/scenario/file.ts';
 import type { Target } from '../../core/target.ts';
-import { LATTICE } from '../../../gate/target.ts';
 import { judgeAgain } from '../../pack/judge-again.ts';
 import { runAndReport } from '../../report/write.ts';
 import { recoveryWorkload } from '../../compose/recovery.ts';
@@ -184,7 +183,7 @@ describe('a workload', () => {
       { ...shopWith('forgets').all, checks: { mine: () => false } },
       { mine: 0 },
     );
-    expect((await judgeAgain(directory, LATTICE)).differences).toEqual([]);
+    expect((await judgeAgain(directory, null)).differences).toEqual([]);
     expect(readFileSync(path.join(directory, 'report.html'), 'utf8')).toMatch(/>submit</);
   });
 

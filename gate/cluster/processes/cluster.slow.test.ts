@@ -18,9 +18,9 @@ import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
 import type { Lungs } from '../lungs.ts';
 import { onLungs } from '../lungs.ts';
-import { LINUX, needs, SIGNALS } from '../../../test/support/requirements.ts';
+import { LINUX, needs, SIGNALS } from '../../../chaos/test/support/requirements.ts';
 
-const FAKE = fileURLToPath(new URL('../../../test/support/lab/fake-node.ts', import.meta.url));
+const FAKE = fileURLToPath(new URL('../../test/support/fake-node.ts', import.meta.url));
 
 /** A probe of a cut link is kept back as well; here it is the nodes' own traffic that counts. */
 const UNPROBED = { probes: false };
@@ -220,7 +220,7 @@ describe('a process cluster whose nodes end at once', () => {
     const attempt = startProcessCluster({
       nodes: 1,
       runId,
-      main: path.resolve('test/support/lab/missing.ts'),
+      main: path.resolve('gate/test/support/missing.ts'),
     });
     await expect(attempt).rejects.toThrow(NodeStartError);
     await expect(attempt).rejects.toMatchObject({

@@ -10,7 +10,7 @@ import { SCENARIOS } from '../../scenarios/index.ts';
 import { World, WORLD_DEFAULTS } from '../../../sim/world.ts';
 import { startSimulatedCluster } from './cluster.ts';
 import { VirtualTime } from './time.ts';
-import { newDirectory } from '../../../test/support/directory.ts';
+import { newDirectory } from '../../../chaos/test/support/directory.ts';
 
 const directory = newDirectory();
 

@@ -1,5 +1,5 @@
-import { judge } from '../../../test/support/lab/judge.ts';
-import { header, starved } from '../../../test/support/lab/story.ts';
+import { judge } from '../../../chaos/test/support/judge.ts';
+import { header, starved } from '../../test/support/story.ts';
 import { OBSERVED } from '../../observations.ts';
 import { budgets } from './budgets.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';

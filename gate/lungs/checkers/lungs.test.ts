@@ -1,7 +1,7 @@
 import type { SyncMode } from '../../../node/protocol/events.ts';
-import { faultFacts } from '../../../test/support/lab/fault-facts.ts';
-import { judge } from '../../../test/support/lab/judge.ts';
-import { header, starved, Story } from '../../../test/support/lab/story.ts';
+import { faultFacts } from '../../test/support/fault-facts.ts';
+import { judge } from '../../../chaos/test/support/judge.ts';
+import { header, starved, Story } from '../../test/support/story.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 import { bridge, isolate } from '../../../chaos/core/grudges.ts';
 import { repeatsKeystream } from '../capture.ts';

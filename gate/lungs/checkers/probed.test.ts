@@ -1,4 +1,4 @@
-import { judge } from '../../../test/support/lab/judge.ts';
+import { judge } from '../../../chaos/test/support/judge.ts';
 import { PROBED } from './probed.ts';
 import { OBSERVED } from '../../observations.ts';
 

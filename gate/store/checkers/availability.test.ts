@@ -1,5 +1,5 @@
-import { judge } from '../../../test/support/lab/judge.ts';
-import { header, NODES, starved, Story } from '../../../test/support/lab/story.ts';
+import { judge } from '../../../chaos/test/support/judge.ts';
+import { header, NODES, starved, Story } from '../../test/support/story.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { availability } from './availability.ts';
 

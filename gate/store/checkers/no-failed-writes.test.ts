@@ -1,5 +1,5 @@
 import { noFailedWrites } from './no-failed-writes.ts';
-import { judge } from '../../../test/support/lab/judge.ts';
+import { judge } from '../../../chaos/test/support/judge.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { opsOf } from '../../../chaos/core/history/call.ts';
 import type { Call } from '../../../chaos/core/history/call.ts';

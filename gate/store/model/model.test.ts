@@ -1,5 +1,5 @@
-import { NODES, Story } from '../../../test/support/lab/story.ts';
-import type { End } from '../../../test/support/lab/story.ts';
+import { NODES, Story } from '../../test/support/story.ts';
+import type { End } from '../../test/support/story.ts';
 import { CheckerSet } from '../../../chaos/core/checker.ts';
 import { isolate, oneWay } from '../../../chaos/core/grudges.ts';
 import { MODEL_CHECKERS } from './checkers.ts';

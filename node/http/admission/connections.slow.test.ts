@@ -6,7 +6,7 @@ import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { eventually } from '../../../test/support/http-client.ts';
 import type { HttpServer } from '../server/server.ts';
-import { LOOPBACK_RANGE, needs } from '../../../test/support/requirements.ts';
+import { LOOPBACK_RANGE, needs } from '../../../chaos/test/support/requirements.ts';
 
 const HEALTH = '/health';
 const STATUS = '/api/lattice/p2p/status';

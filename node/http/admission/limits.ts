@@ -1,6 +1,6 @@
 /**
  * All limits on clients, in one table. The sizes are chosen for a container of 512 MB; the floods in
- * test/node/http-floods.test.ts and test/node/bulk-load.test.ts check them. Raising one gains little, because one
+ * node/test/http-floods.test.ts and node/test/bulk-load.test.ts check them. Raising one gains little, because one
  * thread does all the work. docs/reference/client-limits.md is generated from this table.
  */
 import type { PoolOptions } from './pool.ts';

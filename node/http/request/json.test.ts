@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { CODE_POINT } from '../../../sim/code-point.ts';
 import { parseJsonExactly } from './json.ts';
-import { volume } from '../../../test/support/volume.ts';
+import { volume } from '../../../chaos/test/support/volume.ts';
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 

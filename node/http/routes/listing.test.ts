@@ -6,8 +6,8 @@ import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call, eventually } from '../../../test/support/http-client.ts';
 import { EntriesResponse, KeysResponse, Problem } from '../schemas.ts';
 import type { HttpServer } from '../server/server.ts';
-import { volume } from '../../../test/support/volume.ts';
-import { POSIX_TCP, needs } from '../../../test/support/requirements.ts';
+import { volume } from '../../../chaos/test/support/volume.ts';
+import { POSIX_TCP, needs } from '../../../chaos/test/support/requirements.ts';
 
 const ODD = [
   'a%41',

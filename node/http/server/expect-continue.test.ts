@@ -4,8 +4,8 @@ import { request as plainRequest, type IncomingMessage } from 'node:http';
 import { request as tlsRequest } from 'node:https';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { throwAwayCa, type ThrowAwayCa } from '../../../test/support/throw-away-ca.ts';
-import { OPENSSL } from '../../../test/support/requirements.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../../chaos/test/support/throw-away-ca.ts';
+import { OPENSSL } from '../../../chaos/test/support/requirements.ts';
 
 const TOKEN = 'a-token-b7c2e9d4';
 const KEY = '/api/lattice/state/k';

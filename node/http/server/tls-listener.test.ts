@@ -9,10 +9,10 @@ import { apiServer } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
 import { call } from '../../../test/support/http-client.ts';
-import { throwAwayCa, type ThrowAwayCa } from '../../../test/support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../../chaos/test/support/throw-away-ca.ts';
 import { HttpServer } from './server.ts';
 import { TlsListener, type TlsOptions } from './tls-listener.ts';
-import { needs, OPENSSL } from '../../../test/support/requirements.ts';
+import { needs, OPENSSL } from '../../../chaos/test/support/requirements.ts';
 
 const STATUS = '/api/lattice/p2p/status';
 const PUT = 'PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n12';

@@ -12,8 +12,8 @@ import {
   timersEnded,
   until,
   beaconOf,
-} from '../../../test/contract/lung-kit.ts';
-import { SilentProxy } from '../../../test/contract/lung-proxy.ts';
+} from '../../test/contract/lung-kit.ts';
+import { SilentProxy } from '../../test/contract/lung-proxy.ts';
 import type { Clock, CountBytes, LungEvent } from '../../ports.ts';
 import { P2pLung } from './p2p-lung.ts';
 import type { P2pModules } from './p2p-lung.ts';
@@ -230,7 +230,7 @@ describe('starting', () => {
     const here = (file: string): string => JSON.stringify(new URL(file, import.meta.url).href);
     const script = `
       const { P2pLung } = await import(${here('p2p-lung.ts')});
-      const kit = await import(${here('../../../test/contract/lung-kit.ts')});
+      const kit = await import(${here('../../test/contract/lung-kit.ts')});
       const { identityFrom, linked, realClock, Recorded, silentLogger, beaconOf } = kit;
       const make = async (seed, bootstrap) => {
         const identity = identityFrom(seed);

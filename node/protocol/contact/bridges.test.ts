@@ -3,7 +3,7 @@ import { nodeIdOf, type NodeId } from '../ids.ts';
 import { zonedNeighboursOf, type Zoned } from './bridges.ts';
 import { BRIDGES, EVERYBODY_MAX } from './options.ts';
 import { neighboursOf, placesOf } from './neighbours.ts';
-import { volume } from '../../../test/support/volume.ts';
+import { volume } from '../../../chaos/test/support/volume.ts';
 
 const RUNS = { numRuns: volume(10, 100) };
 const ALL = Array.from({ length: 60 }, (_, i) => nodeIdOf(new Uint8Array(32).fill(i + 1))).map((id) => ({

@@ -1,4 +1,4 @@
-/** `test/vectors/member-v1.json`: certificates of membership. */
+/** `node/test/vectors/member-v1.json`: certificates of membership. */
 import { readFileSync } from 'node:fs';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import type { NodeId } from '../ids.ts';
@@ -13,7 +13,7 @@ interface CertificateVector {
   readonly record: string;
 }
 
-const FILE = new URL('../../../test/vectors/member-v1.json', import.meta.url);
+const FILE = new URL('../../test/vectors/member-v1.json', import.meta.url);
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 const key = certificateKey(ada.id, bob.id);
 

@@ -1,4 +1,4 @@
-/** `test/vectors/ack-v1.json`: acknowledgements. */
+/** `node/test/vectors/ack-v1.json`: acknowledgements. */
 import { readFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../test/support/records.ts';
 import type { NodeId, RecordId } from '../ids.ts';
@@ -12,7 +12,7 @@ interface AckVector {
   readonly signature: string;
 }
 
-const FILE = new URL('../../../test/vectors/ack-v1.json', import.meta.url);
+const FILE = new URL('../../test/vectors/ack-v1.json', import.meta.url);
 const [ada, bob] = [testIdentity(1), testIdentity(2)];
 const records = testCommits(ada, [1, 3]).flat();
 const acknowledge = acknowledgerOf(bob.id, (bytes) => bob.sign(bytes));

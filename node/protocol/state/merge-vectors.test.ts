@@ -1,5 +1,5 @@
 /**
- * `test/vectors/merge-v1.json`: records of one key in the order of arrival, and what lives afterwards, the winner
+ * `node/test/vectors/merge-v1.json`: records of one key in the order of arrival, and what lives afterwards, the winner
  * first.
  */
 import { readFileSync } from 'node:fs';
@@ -17,7 +17,7 @@ interface Vector {
   readonly live: readonly string[];
 }
 
-const FILE = fileURLToPath(new URL('../../../test/vectors/merge-v1.json', import.meta.url));
+const FILE = fileURLToPath(new URL('../../test/vectors/merge-v1.json', import.meta.url));
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 
 const first = testRecord({ author: ada, value: '1', sequence: 1, stamp: { wallMs: 1_000, counter: 0 } });

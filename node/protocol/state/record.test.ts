@@ -13,11 +13,11 @@ import {
   type LatticeRecord,
 } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { volume } from '../../../test/support/volume.ts';
+import { volume } from '../../../chaos/test/support/volume.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 const sign = (bytes: Uint8Array): Uint8Array => ada.sign(bytes);
-const VECTORS = new URL('../../../test/vectors/record-v2.json', import.meta.url);
+const VECTORS = new URL('../../test/vectors/record-v2.json', import.meta.url);
 
 describe('record', () => {
   it('is read back as it was signed, and verifies', () => {

@@ -8,7 +8,7 @@ import { doContradict, evidenceOf, claimOfRecord } from './log/contradiction.ts'
 import { Replica, REPLICA_DEFAULTS, type WriteResult } from './replica.ts';
 import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { volume } from '../../../test/support/volume.ts';
+import { volume } from '../../../chaos/test/support/volume.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 

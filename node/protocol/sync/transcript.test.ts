@@ -1,5 +1,5 @@
 /**
- * `test/vectors/sync-v4.json`: the messages of two sessions, one for each way to find a difference, from fixed
+ * `node/test/vectors/sync-v4.json`: the messages of two sessions, one for each way to find a difference, from fixed
  * states. Another implementation that starts from the same records must send these bytes.
  */
 import { readFileSync } from 'node:fs';
@@ -27,7 +27,7 @@ interface Transcript {
   readonly root: string;
 }
 
-const FILE = fileURLToPath(new URL('../../../test/vectors/sync-v4.json', import.meta.url));
+const FILE = fileURLToPath(new URL('../../test/vectors/sync-v4.json', import.meta.url));
 const NOW = 1_767_225_600_000;
 
 const [shared, onlyAsker, onlyAnswerer] = [

@@ -6,7 +6,7 @@ import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
 import { forwardProxy, type ForwardProxy } from '../../../../test/support/forward-proxy.ts';
 import { poolFor } from './proxies.ts';
-import { throwAwayCa, type ThrowAwayCa } from '../../../../test/support/throw-away-ca.ts';
+import { throwAwayCa, type ThrowAwayCa } from '../../../../chaos/test/support/throw-away-ca.ts';
 import {
   clockOff,
   eventsOf,
@@ -17,7 +17,7 @@ import {
   World,
   type TestLung,
 } from '../../../../test/support/http-lung-world.ts';
-import { needs, OPENSSL } from '../../../../test/support/requirements.ts';
+import { needs, OPENSSL } from '../../../../chaos/test/support/requirements.ts';
 
 const PEER = nodeId(2);
 

@@ -21,7 +21,7 @@ interface Vector {
  * From https://github.com/haskell-cryptography/cacophony (public domain). `XXpsk0` has no published vectors. These two
  * patterns use every token in every place where it does.
  */
-const vectors = JSON.parse(readFileSync('test/vectors/noise.json', 'utf8')) as readonly Vector[];
+const vectors = JSON.parse(readFileSync('node/test/vectors/noise.json', 'utf8')) as readonly Vector[];
 
 it.each([
   ['NNpsk0', 2],

@@ -1,4 +1,4 @@
-import { timersEnded, until } from '../../../../test/contract/lung-kit.ts';
+import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, startTestStack, stopAll } from '../../../../test/support/p2p-stack.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import type { Stack } from '../libp2p/types.ts';

@@ -1,5 +1,5 @@
 /** A member writes yamux frames by hand to a real stack. */
-import { realClock, timersEnded, until } from '../../../../test/contract/lung-kit.ts';
+import { realClock, timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { connectedPair, layersOf, stopAll } from '../../../../test/support/p2p-stack.ts';
 import type { Clock } from '../../../ports.ts';

@@ -1,5 +1,5 @@
 /** A key holder sends endless lengths wherever libp2p reads one. */
-import { timersEnded, until } from '../../../../test/contract/lung-kit.ts';
+import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, startTestStack, stopAll } from '../../../../test/support/p2p-stack.ts';
 import type { MakeEncrypter, Stack } from '../libp2p/types.ts';
 

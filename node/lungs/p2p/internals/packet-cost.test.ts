@@ -1,4 +1,4 @@
-import { timersEnded, until } from '../../../../test/contract/lung-kit.ts';
+import { timersEnded, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, layersOf, stopAll } from '../../../../test/support/p2p-stack.ts';
 import type { Stack } from '../libp2p/types.ts';
 import { WINDOW_BYTES } from './muxer-limits.ts';

@@ -1,6 +1,6 @@
 import { generateKeyPair } from '@libp2p/crypto/keys';
 import { peerIdFromPrivateKey } from '@libp2p/peer-id';
-import { timersEnded } from '../../../../test/contract/lung-kit.ts';
+import { timersEnded } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import type { Stack } from './types.ts';

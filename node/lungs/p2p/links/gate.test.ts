@@ -1,4 +1,4 @@
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { Gate } from './gate.ts';
 import type { PeerId, RawConnection } from '../libp2p/types.ts';

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { identityFromSeed } from '../../../protocol/state/signature.ts';
 import { Links } from './links.ts';

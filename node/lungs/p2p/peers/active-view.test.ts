@@ -1,4 +1,4 @@
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { AddressBook } from './address-book.ts';

@@ -1,4 +1,4 @@
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import { AddressBook } from './address-book.ts';
 import type { AddressBookOptions } from './address-book.ts';
 import { parseAddress } from './multiaddrs.ts';

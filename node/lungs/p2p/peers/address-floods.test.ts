@@ -1,5 +1,5 @@
 /** One member's words fill only its share of the address book, however patient it is. */
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { AddressBook } from './address-book.ts';
 import { P2P_DEFAULTS } from '../options.ts';

@@ -1,6 +1,6 @@
 /** What a peer can do to the address book by announcing where it listens. */
 import { multiaddr } from '@multiformats/multiaddr';
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { dialableEndpoints } from './multiaddrs.ts';
 import { P2P_DEFAULTS } from '../options.ts';

@@ -10,7 +10,7 @@ import {
   Recorded,
   silentLogger,
   timersEnded,
-} from '../../../../test/contract/lung-kit.ts';
+} from '../../../test/contract/lung-kit.ts';
 import { freePort } from '../../../../test/support/node-process.ts';
 import type { Logger } from '../../../ports.ts';
 import type { NodeId } from '../../../protocol/ids.ts';

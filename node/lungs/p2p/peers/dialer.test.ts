@@ -1,5 +1,5 @@
 /** Limits of concurrent dials, depending on the node's local health multiplier. */
-import { identityFrom, silentLogger } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom, silentLogger } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { AddressBook } from './address-book.ts';
 import type { DialOutcome } from './dialer.ts';

@@ -1,4 +1,4 @@
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import { TOLD_ADDRESSES_MAX, TOLD_MEMBERS_MAX } from '../../../ports.ts';
 import { publicKeyOf } from '../../../protocol/ids.ts';
 import { FrameError } from '../../../errors.ts';

@@ -3,13 +3,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { multiaddrConnectionPair } from '@libp2p/utils';
 import sodium from 'sodium-native';
-import {
-  identityFrom,
-  realClock,
-  Recorded,
-  silentLogger,
-  until,
-} from '../../../../test/contract/lung-kit.ts';
+import { identityFrom, realClock, Recorded, silentLogger, until } from '../../../test/contract/lung-kit.ts';
 import { greeting, GREETING } from './greeting.ts';
 import { networkKeyOf } from './keys.ts';
 import { P2pLung } from '../p2p-lung.ts';

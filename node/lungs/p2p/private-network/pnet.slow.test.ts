@@ -9,7 +9,7 @@ import {
   Recorded,
   silentLogger,
   until,
-} from '../../../../test/contract/lung-kit.ts';
+} from '../../../test/contract/lung-kit.ts';
 import { GREETING } from './greeting.ts';
 import { networkKeyOf } from './keys.ts';
 import { P2pLung } from '../p2p-lung.ts';

@@ -7,7 +7,7 @@ import {
   Recorded,
   silentLogger,
   until,
-} from '../../../../test/contract/lung-kit.ts';
+} from '../../../test/contract/lung-kit.ts';
 import { P2pLung } from '../p2p-lung.ts';
 import { protect } from './pnet.ts';
 import { PrivateNetwork } from './private-network.ts';

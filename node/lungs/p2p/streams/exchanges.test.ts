@@ -1,5 +1,5 @@
 /** Cases that are hard to provoke on a real connection. The contract suite of all lungs covers the rest. */
-import { identityFrom, realClock, until } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom, realClock, until } from '../../../test/contract/lung-kit.ts';
 import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
 import { Exchanges, type Answer } from './exchanges.ts';
 import type { Connection, Stack, Stream } from '../libp2p/types.ts';

@@ -1,4 +1,4 @@
-import { identityFrom, silentLogger } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom, silentLogger } from '../../../test/contract/lung-kit.ts';
 import type { NodeId } from '../../../protocol/ids.ts';
 import { Gossip } from './gossip.ts';
 import { withRecipients } from './recipients.ts';

@@ -1,4 +1,4 @@
-import { identityFrom } from '../../../../test/contract/lung-kit.ts';
+import { identityFrom } from '../../../test/contract/lung-kit.ts';
 import { isRecipient, messageOf, RECIPIENTS_BYTES_MAX, withRecipients } from './recipients.ts';
 
 const members = Array.from({ length: 70 }, (_, i) => identityFrom(i + 1).id);

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { until } from '../../../../test/contract/lung-kit.ts';
+import { until } from '../../../test/contract/lung-kit.ts';
 import { HandClock } from '../../../../test/support/hand-clock.ts';
 import { connectedPair, stopAll } from '../../../../test/support/p2p-stack.ts';
 import { FrameError } from '../../../errors.ts';

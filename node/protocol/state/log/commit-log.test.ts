@@ -1,4 +1,4 @@
-/** The log against RFC 6962 as written, and `test/vectors/log-v1.json`. */
+/** The log against RFC 6962 as written, and `node/test/vectors/log-v1.json`. */
 import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { logOf, rfcPath, rfcProof, rfcRoot, testEntries } from '../../../../test/support/commit-log.ts';
@@ -9,7 +9,7 @@ import { isConsistent, isIncluded } from './log-proofs.ts';
 import { signedOf, type VerifiedRecord } from '../record.ts';
 import { base64 } from '../proof/strict-json.ts';
 
-const FILE = new URL('../../../../test/vectors/log-v1.json', import.meta.url);
+const FILE = new URL('../../../test/vectors/log-v1.json', import.meta.url);
 const entries = testEntries(600);
 const hashes = entries.map(({ hash }) => hash);
 const size = fc.oneof(fc.integer({ min: 1, max: 600 }), fc.constantFrom(1, 64, 65, 128, 192, 256, 384, 512));

@@ -1,5 +1,5 @@
 /**
- * `test/vectors/commit-v1.json`: the first commits of an author, with each record alone and as groups in messages.
+ * `node/test/vectors/commit-v1.json`: the first commits of an author, with each record alone and as groups in messages.
  * Another implementation can check all of them.
  */
 import { readFileSync } from 'node:fs';
@@ -20,7 +20,7 @@ interface CommitVector {
   readonly messages: readonly { readonly records: readonly number[]; readonly bytes: string }[];
 }
 
-const FILE = new URL('../../../../test/vectors/commit-v1.json', import.meta.url);
+const FILE = new URL('../../../test/vectors/commit-v1.json', import.meta.url);
 const BYTES_MAX = 1_048_576;
 const ada = testIdentity(1);
 

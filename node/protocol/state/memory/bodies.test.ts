@@ -5,7 +5,7 @@ import { contextOf } from '../context.ts';
 import { mergeKey } from '../merge.ts';
 import type { SignedRecord } from '../record.ts';
 import { testIdentity, testRecord } from '../../../../test/support/records.ts';
-import { volume } from '../../../../test/support/volume.ts';
+import { volume } from '../../../../chaos/test/support/volume.ts';
 import { Bodies, isWhole, type BodyReader } from './bodies.ts';
 import { RecordStore } from './record-store.ts';
 

@@ -5,7 +5,7 @@ import type { RecordId } from '../../ids.ts';
 import { pathOf } from '../merkle.ts';
 import { MerkleTrie } from './merkle-trie.ts';
 
-const VECTORS = new URL('../../../../test/vectors/merkle-v1.json', import.meta.url);
+const VECTORS = new URL('../../../test/vectors/merkle-v1.json', import.meta.url);
 
 describe('merkle trie', () => {
   it('has the root of what it holds, whatever was set and removed on the way', () => {

@@ -11,7 +11,7 @@ import { FingerprintMap } from './fingerprint-map.ts';
 import { RecordIndex } from './record-index.ts';
 import { RecordStore } from './record-store.ts';
 import { testIdentity, testRecord } from '../../../../test/support/records.ts';
-import { itInFull, volume } from '../../../../test/support/volume.ts';
+import { itInFull, volume } from '../../../../chaos/test/support/volume.ts';
 
 const AUTHORS = [1, 2, 3].map(testIdentity);
 const SECRET = Uint8Array.of(1, 2, 3);

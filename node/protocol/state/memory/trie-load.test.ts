@@ -5,7 +5,7 @@ import { runToEnd } from '../../cooperative-task.ts';
 import { pathOf } from '../merkle.ts';
 import { MerkleTrie } from './merkle-trie.ts';
 import { TrieLoad } from './trie-load.ts';
-import { volume } from '../../../../test/support/volume.ts';
+import { volume } from '../../../../chaos/test/support/volume.ts';
 
 describe('trie load', () => {
   it.each([0, 1, 2, 15, 16, 17, 255, 256, 257, 6_554, 8_192, 8_193, 12_000])(

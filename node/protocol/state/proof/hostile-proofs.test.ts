@@ -1,7 +1,7 @@
 /** Liars sign records with any context. The proofs of an honest node must stay valid, and say what it serves. */
 import fc from 'fast-check';
 import { testIdentity, testRecord } from '../../../../test/support/records.ts';
-import { volume } from '../../../../test/support/volume.ts';
+import { volume } from '../../../../chaos/test/support/volume.ts';
 import { proofDocument, signRoot, verifyDocument } from './proof-document.ts';
 import type { VerifiedRecord } from '../record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../replica.ts';

@@ -20,7 +20,7 @@ import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 
 const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
 const NOW = 1_700_000_000_000;
-const VECTORS = new URL('../../../../test/vectors/proof-v1.json', import.meta.url);
+const VECTORS = new URL('../../../test/vectors/proof-v1.json', import.meta.url);
 
 let made: ProofSource | null = null;
 

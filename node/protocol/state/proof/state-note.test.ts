@@ -1,5 +1,5 @@
 /**
- * `test/vectors/note-v1.json`: signed notes, and pairs that contradict each other.
+ * `node/test/vectors/note-v1.json`: signed notes, and pairs that contradict each other.
  */
 import { readFileSync } from 'node:fs';
 import { testCommits, testIdentity } from '../../../../test/support/records.ts';
@@ -20,7 +20,7 @@ interface NoteVectors {
   readonly contradictions: readonly (readonly [number, number])[];
 }
 
-const FILE = new URL('../../../../test/vectors/note-v1.json', import.meta.url);
+const FILE = new URL('../../../test/vectors/note-v1.json', import.meta.url);
 const ada = testIdentity(1);
 const ROOT = 'ab'.repeat(32) as Digest;
 const said = { size: 3, root: ROOT, timestamp: 1_767_225_600_000 };

@@ -1,0 +1,8 @@
+import path from 'node:path';
+import { readTarget } from '../../chaos/compose/open.ts';
+
+it('describes the lattice as a plain compose project with a gate', async () => {
+  const { gate } = await readTarget(path.join(import.meta.dirname, 'lattice/target.yml'));
+
+  expect(gate.length).toBeGreaterThan(2);
+});

@@ -1,0 +1,110 @@
+/** From a command line to its runs and its exit code. The runs themselves are replaced. */
+import { newDirectory } from '../../../chaos/test/support/directory.ts';
+import { briefKill, fakeTarget } from '../../../chaos/test/support/fake-target.ts';
+import { sampleResults } from '../../../chaos/test/support/sample-results.ts';
+import { parseCommand } from '../../../chaos/cli/cli.ts';
+import type { Verdict } from '../../../chaos/core/verdict.ts';
+import * as directories from '../../../chaos/core/run/run-directory.ts';
+import { schemaOf } from '../../../chaos/compose/schema.ts';
+
+const { jest } = import.meta;
+const { unstable_mockModule: replace } = jest as unknown as {
+  readonly unstable_mockModule: (name: string, make: () => object) => void;
+};
+const scenario = { ...briefKill(), seed: 5 };
+let verdict: Verdict = 'pass';
+const run = jest.fn(async () => ({
+  directory: newDirectory(),
+  proofs: [],
+  results: { ...sampleResults(), verdict },
+}));
+
+replace('../../../chaos/core/run/run.ts', () => ({
+  run,
+  hasLostEngine: () => false,
+  scheduleOf: () => ({ steps: [{ holdMs: 2_000 }] }),
+}));
+replace('../../../chaos/core/run/run-directory.ts', () => ({
+  ...directories,
+  findRun: (name: string) => name,
+  readRunPlan: () => ({ schedule: { settings: {} } }),
+  readResults: (name: string) => ({
+    ...sampleResults(),
+    ...(name === 'shop-run' && { target: 'shop', scenario: 'kill' }),
+    verdict: 'fail',
+    checks: [{ checker: 'broken', verdict: 'fail' }],
+  }),
+}));
+replace('../../../chaos/compose/open.ts', () => ({
+  targetOf: null,
+  readTarget: async (file: string) =>
+    file === 'lattice'
+      ? LATTICE
+      : {
+          ...schemaOf(fakeTarget(() => undefined)),
+          name: 'shop',
+          properties: [],
+          environment: async () => sampleResults().environment,
+          gate: [{ scenario }],
+        },
+}));
+const { perform } = await import('../../../chaos/cli/commands.ts');
+const { LATTICE } = await import('../../target.ts');
+
+beforeEach(() => {
+  verdict = 'pass';
+  jest.clearAllMocks();
+  jest.spyOn(console, 'log').mockReturnValue();
+  jest.spyOn(console, 'error').mockReturnValue();
+  jest.spyOn(process.stdout, 'write').mockReturnValue(true);
+  jest.replaceProperty(process, 'env', { ...process.env, GITHUB_STEP_SUMMARY: '' });
+});
+afterEach(() => jest.restoreAllMocks());
+
+it.each(['shrink lattice-run', 'shrink shop-run --target shop'])(
+  '%s exits with 3 if the lab fails',
+  async (line) => {
+    expect(await chaos(line)).toBe(0);
+    verdict = 'error';
+    expect(await chaos(line)).toBe(3);
+  },
+);
+
+it.each([
+  ['run --seed 0', 0],
+  ['gate --seed 7', 7],
+  ['run', 5],
+  ['gate', 5],
+])('%s plays a scenario that has seed 5 with seed %i', async (line, seed) => {
+  await chaos(`${line} --target shop`);
+  expect(run).toHaveBeenCalledWith(expect.objectContaining({ seed }));
+});
+
+it.each([
+  ['gate --nodes 2', '--nodes must be at least 3, not 2'],
+  ['gate --target shop --strict-timing', 'no time budgets'],
+  ['run --target shop --cluster processes', 'only with --cluster containers'],
+  ['run p2p-cut --var from=old:1', 'p2p-cut takes no --var'],
+  ['run rolling-upgrade --var form=old:1', 'the only variable'],
+  ['run p2p-cat', 'unknown scenario p2p-cat'],
+])('refuses %s', async (line, why) => {
+  await expect(chaos(line)).rejects.toThrow(why);
+  expect(run).not.toHaveBeenCalled();
+});
+
+it.each([
+  ['run p2p-cut --strict-timing', { rounds: 20 }],
+  ['run p2p-cut --strict-timing --cluster simulated', { rounds: 1 }],
+  ['run random --duration 2m', { durationMs: 120_000 }],
+])('%s plays with %j', async (line, options) => {
+  await chaos(line);
+  expect(run).toHaveBeenCalledWith(expect.objectContaining(options));
+});
+
+function chaos(line: string): Promise<number> {
+  const command = parseCommand(
+    ['--default-target', 'lattice', ...line.split(' '), '--results', newDirectory()],
+    () => 42,
+  );
+  return perform(command, new AbortController().signal);
+}

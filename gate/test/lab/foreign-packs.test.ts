@@ -1,0 +1,166 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { LATTICE } from '../../target.ts';
+import { sampleResults } from '../../../chaos/test/support/sample-results.ts';
+import { ANY_TARGET } from '../../../chaos/compose/schema.ts';
+import { recoveryFrom } from '../../../chaos/core/history/measures.ts';
+import type { RunContext } from '../../../chaos/core/lab.ts';
+import type { Attempt, Gate, GateResults } from '../../../chaos/core/run/results.ts';
+import { FILES, writeJson } from '../../../chaos/core/run/run-directory.ts';
+import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
+import { defineScenario } from '../../../chaos/core/scenario/scheduled.ts';
+import type { Target } from '../../../chaos/core/target.ts';
+import { runGateAndReport } from '../../../chaos/report/write.ts';
+import { EXIT_CODES } from '../../../chaos/core/verdict.ts';
+import { performVerify } from '../../../chaos/pack/commands.ts';
+import { loadKey } from '../../../chaos/pack/key.ts';
+import { PackRefusedError } from '../../../chaos/pack/open.ts';
+import { renderVerified } from '../../../chaos/pack/text.ts';
+import { verifyPack } from '../../../chaos/pack/verify.ts';
+import { writePack } from '../../../chaos/pack/write.ts';
+import { newDirectory } from '../../../chaos/test/support/directory.ts';
+import type { Cluster } from '../../../chaos/core/cluster.ts';
+
+const { jest } = import.meta;
+beforeEach(() => {
+  jest.replaceProperty(process, 'env', { ...process.env, GITHUB_STEP_SUMMARY: '' });
+  jest.spyOn(process.stdout, 'write').mockReturnValue(true);
+});
+afterEach(() => jest.restoreAllMocks());
+
+describe('the pack of the gate of a target', () => {
+  it('passes with a claim that breaks as known, and says so', async () => {
+    const verified = await verifiedGate(['stays-up']);
+    expect(verified.manifest.verdict).toBe('pass');
+    expect(renderVerified(verified, false, LATTICE)).toMatch(/db\/crash .* FAIL .* known to break stays-up/);
+  });
+
+  it('fails with a claim that is not known to break', async () => {
+    expect((await verifiedGate([])).manifest.verdict).toBe('fail');
+  });
+
+  it.each([
+    ['a better verdict', () => ({ verdict: 'pass' }), 'the verdict of its runs is fail'],
+    ['more nodes than any run', () => ({ nodes: 20 }), 'says 20 nodes, and a run has 1'],
+    [
+      'a failed run marked as repeated',
+      ({ runs }: GateResults) => ({
+        verdict: 'pass',
+        runs: runs.map((run) => ({ ...run, ...(run.verdict === 'fail' && { isRepeated: true }) })),
+      }),
+      /the run crash\S* does not count, but must/,
+    ],
+    ['another target', () => ({ target: 'etcd' }), 'disagrees with the run calm'],
+    [
+      'a failed run counted as passed',
+      ({ runs }: GateResults) => ({
+        verdict: 'pass',
+        runs: runs.map((run) => ({ ...run, known: { breaks: [], verdict: 'pass' } })),
+      }),
+      'disagrees with the run crash',
+    ],
+  ])('with %s is refused, though it is signed', async (_what, forge, refusal) => {
+    await expect(verifiedGate([], forge)).rejects.toThrow(refusal);
+  });
+});
+
+describe('the pack of a scenario', () => {
+  it.each(['etcd/calm', 'calm on 5 containers  PASS'])('named %j is refused', async (name) => {
+    const [{ directory, results }] = (await gateOf([])).attempts as [Attempt];
+    for (const file of readdirSync(directory).map((one) => path.join(directory, one)))
+      writeFileSync(file, readFileSync(file, 'utf8').replaceAll('"calm"', `"${name}"`));
+    await expect(verifiedPack(directory, { ...results, run: results.runId })).rejects.toThrow(
+      'has an invalid name',
+    );
+  });
+
+  it('is shown under the name of its own target, even if it has the name of one of our scenarios', async () => {
+    const { directory, results } = await gateOf([], { gate: [{ scenario: createScenario('p2p-cut') }] });
+    const verified = await verifiedPack(directory, { ...results, run: results.gateId });
+
+    expect(verified.isWholeGate).toBe(false);
+    expect(renderVerified(verified, true, LATTICE)).toMatch(
+      /db\/p2p-cut on .* the packer's own claims\n+NOT COMPARED/,
+    );
+  });
+
+  it.each(['p2p-cut', 'calm'])(
+    'is refused if its target takes our name, with the scenario %s',
+    async (name) => {
+      const impostor = { name: LATTICE.name, hasFixedGate: true, gate: [{ scenario: createScenario(name) }] };
+      const { directory, results } = await gateOf([], impostor);
+
+      expect(results.verdict).toBe('pass');
+      await expect(verifiedPack(directory, { ...results, run: results.gateId })).rejects.toThrow(
+        PackRefusedError,
+      );
+    },
+  );
+
+  it.each([
+    [false, EXIT_CODES.inconclusive],
+    [true, EXIT_CODES.fail],
+  ])('is refused only if the user has named another target: %s', async (needsSameTarget, exitCode) => {
+    jest.spyOn(console, 'log').mockReturnValue();
+    const { directory, results } = await gateOf([]);
+    const pack = path.join(newDirectory(), 'pack');
+    writePack(directory, { ...results, run: results.gateId }, loadKey(`${pack}.pem`), pack);
+
+    const options = { pack, trust: null, needsWholeGate: false, needsSameTarget };
+    expect(await performVerify(options, LATTICE)).toBe(exitCode);
+  });
+
+  it('says that the packer chose the claims, and prints them on one line', async () => {
+    const text = renderVerified(await verifiedGate(['stays-up', 'x\nVERIFIED']), false, LATTICE);
+    expect(text).toContain("the packer's own claims; known to break stays-up, x VERIFIED\n");
+    expect(text).not.toContain('PARTIAL');
+  });
+});
+
+/** Two scenarios with seeds of their own. In the second one, a node crashes. */
+async function verifiedGate(breaks: readonly string[], forge = (_honest: GateResults): object => ({})) {
+  const { directory, results } = await gateOf(breaks);
+  const gate = { ...results, ...forge(results) };
+  writeJson(directory, FILES.results, gate);
+  return verifiedPack(directory, { ...gate, run: gate.gateId });
+}
+
+async function verifiedPack(directory: string, packed: Parameters<typeof writePack>[1]) {
+  const pack = path.join(newDirectory(), 'pack');
+  writePack(directory, packed, loadKey(`${pack}.pem`), pack);
+  return verifyPack(pack, null, LATTICE);
+}
+
+/** A system whose node crashes in the scenario `crash`. */
+function targetOf(breaks: readonly string[]): Target {
+  const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as Cluster;
+  const recover = async (lab: RunContext, from: number): Promise<void> =>
+    lab.measured({ what: recoveryFrom(0), from, ms: 1, budgetMs: null, round: 0 });
+  return {
+    name: 'db',
+    faults: [],
+    properties: [],
+    layout: () => ({ nodes: ['db-1'], servers: ['db-1'], services: new Map(), ports: [] }),
+    workloads: ANY_TARGET.workloads.map((one, i) => ({
+      ...one,
+      open: (lab) => (i === 0 ? { recover: (from) => recover(lab, from) } : null),
+    })),
+    gate: [{ scenario: createScenario('calm') }, { scenario: createScenario('crash'), breaks }],
+    parse: () => createScenario('calm'),
+    environment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
+    open: async ({ schedule, died }) => {
+      if (schedule.seed === 'crash'.length) died({ node: 'db-1', exitCode: 1, said: '' });
+      return { cluster, images: [] };
+    },
+  };
+}
+
+function createScenario(name: string): Scenario {
+  return { ...defineScenario({ name, says: 'it stays up', steps: () => [] }), seed: name.length };
+}
+
+function gateOf(breaks: readonly string[], changes: Partial<Target> = {}): Promise<Gate> {
+  const { signal } = new AbortController();
+  const options = { backend: 'containers', nodes: null, seed: 1, resultsIn: newDirectory(), signal } as const;
+  return runGateAndReport({ ...options, target: { ...targetOf(breaks), ...changes } });
+}

@@ -1,0 +1,626 @@
+/**
+ * Nodes with a planted bug. A lab that passes everything proves nothing: each mutant must fail a scenario of the gate
+ * or of the pairs, in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
+ */
+import type { Backend } from 'aethel-chaos/plugin';
+import type { PromiseId } from '../../gate/promises.ts';
+import {
+  dropsAcknowledged,
+  lastWriterWins,
+  mergesNoAnswer,
+  prefersOwn,
+  saysP2pWhileUp,
+  swallowsSiblings,
+} from '../../sim/test/bugs.ts';
+import type { Changes } from './checkout.ts';
+import type { Edit } from '../../gate/byzantine/edits.ts';
+
+export interface Mutant extends Changes {
+  readonly name: string;
+  /** null: it breaks something else that clients rely on */
+  readonly promise: PromiseId | null;
+  /** the scenario that must fail */
+  readonly scenario: string;
+  /** the checker that must fail; `limits`, a timeout, only if no cluster forms at all */
+  readonly caughtBy: string;
+  /** default: processes */
+  readonly backend?: Backend;
+  /** for a bug that needs certain victims, which only most seeds choose; default: any seed */
+  readonly seed?: number;
+}
+
+/** The cipher of libp2p's private network changes nothing. */
+const publicNetwork = { point: 'private-network-cipher', code: () => 'result.set(data);' };
+
+export const MUTANTS: readonly Mutant[] = [
+  {
+    name: 'drops one acknowledged write in sixteen',
+    promise: 'P1',
+    edits: [dropsAcknowledged],
+    scenario: 'node-kill',
+    caughtBy: 'no-lost-writes',
+  },
+  {
+    name: 'acknowledges before the disk has it',
+    promise: 'P1',
+    edits: [
+      {
+        point: 'keep-batch',
+        code: () => `
+          setTimeout(() => void this.#enqueue({ ...batch, put }).catch(() => undefined), 2_000);
+          return Promise.resolve();`,
+      },
+    ],
+    scenario: 'node-kill',
+    caughtBy: 'no-lost-writes',
+  },
+  {
+    name: 'loses its newest records when it starts again',
+    promise: 'P1',
+    edits: [
+      {
+        point: 'read-records',
+        code: () => `
+          const copy = ({ key, value }) => ({ key, value: Buffer.from(value) });
+          const all = Array.from(this.#db.getRange({ start: 0 }), copy);
+          for (const { key: serial, value } of all.slice(0, -3)) {`,
+      },
+    ],
+    scenario: 'node-kill',
+    caughtBy: 'no-lost-writes',
+  },
+  {
+    name: 'never flushes its disk',
+    promise: 'P1',
+    edits: [{ point: 'flush-store', code: (it) => `${it} noSync: true,` }],
+    scenario: 'power-loss',
+    caughtBy: 'no-lost-writes',
+    backend: 'containers',
+  },
+  {
+    name: 'answers writers while the flush is under way',
+    promise: 'P1',
+    edits: [
+      {
+        point: 'store-group',
+        code: (it) =>
+          `${it} for (const effect of group.held) if (effect.type === 'reply') this.#modules.perform(effect);`,
+      },
+    ],
+    scenario: 'failpoints',
+    caughtBy: 'no-lost-writes',
+  },
+  {
+    name: 'stops counting a silent member as soon as a stopped one',
+    promise: 'P1',
+    edits: [
+      { point: 'is-absent', code: () => 'const isAbsent = this.#silentMs(entry) > this.#options.stoppedMs;' },
+    ],
+    scenario: 'small-limits',
+    caughtBy: 'write-acks',
+  },
+  {
+    name: 'merges nothing that a session brings',
+    promise: 'P2',
+    edits: [
+      mergesNoAnswer,
+      {
+        point: 'merge-request',
+        code: () =>
+          "const merged = this.#merge(isPush(message) ? recordsOf(message) : [], 'push', id, lung);",
+      },
+    ],
+    scenario: 'halves',
+    caughtBy: 'convergence',
+  },
+  {
+    name: 'prefers its own of two concurrent writes',
+    promise: 'P2',
+    edits: [prefersOwn],
+    scenario: 'halves',
+    caughtBy: 'convergence',
+  },
+  {
+    name: 'has a compose file without discovery',
+    promise: 'P2',
+    compose: (text) => text.replace(/^ *AETHEL_DISCOVERY_DNS:.*\n/m, ''),
+    scenario: 'p2p-cut',
+    caughtBy: 'limits',
+    backend: 'containers',
+  },
+  {
+    name: 'never falls back to HTTP',
+    promise: 'P3',
+    edits: [{ point: 'choose-lung', code: () => "return p2pReached > 0 ? 'P2P' : 'NONE';" }],
+    scenario: 'p2p-cut',
+    caughtBy: 'mode-honesty',
+  },
+  {
+    name: 'says P2P because its socket is open',
+    promise: 'P3',
+    edits: [saysP2pWhileUp],
+    scenario: 'p2p-cut',
+    caughtBy: 'mode-honesty',
+  },
+  {
+    name: 'never returns to P2P',
+    promise: 'P3',
+    edits: [
+      {
+        point: 'carried-since',
+        code: () => "const carriedSince = state.carriedSince ?? (mode === 'P2P' ? now : null);",
+      },
+      {
+        point: 'wait-before-return',
+        code: () => "if (isReturning && state.carriedSince !== null) return 'HTTP';",
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'mode-honesty',
+  },
+  {
+    name: 'needs four times its failover budget',
+    promise: 'P3',
+    edits: [{ point: 'suspicion-time', code: () => 'this.#options = { ...options, suspicionMs: 6_000 };' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'mode-honesty',
+  },
+  {
+    // All five burn 4 s when HTTP takes over, so on a small machine they also make each other wait.
+    name: 'is slow because it burns the processor',
+    promise: 'P4',
+    edits: [
+      {
+        point: 'admit-each',
+        code: (it) => `${it}
+          if (lung === 'http' && record.key.startsWith('fact/') && this.burntSince === undefined) {
+            this.burntSince = process.cpuUsage();
+            while (process.cpuUsage(this.burntSince).user < 4e6) for (let i = 0; i < 1e6; i += 1);
+          }`,
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'carried',
+  },
+  {
+    name: 'only changes its label when a lung is forced',
+    promise: 'P3',
+    edits: [
+      { point: 'force-lung', code: () => 'this.label = mode;' },
+      {
+        point: 'report-mode',
+        code: () => 'const forced = this.label ?? null; const mode = forced ?? this.#state.mode;',
+      },
+    ],
+    scenario: 'forced-modes',
+    caughtBy: 'mode-traffic',
+  },
+  {
+    name: 'says HTTP and carries nothing over it',
+    promise: 'P4',
+    edits: [{ point: 'http-answers', code: () => 'return false;' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'carried',
+  },
+  {
+    name: 'exits when P2P fails to start',
+    promise: 'P4',
+    edits: [{ point: 'p2p-failed', code: () => 'throw error;' }],
+    scenario: 'p2p-start',
+    caughtBy: 'starts-without-p2p',
+  },
+  {
+    name: 'swallows siblings',
+    promise: 'P5',
+    edits: [swallowsSiblings],
+    scenario: 'halves',
+    caughtBy: 'conflicts-surfaced',
+  },
+  {
+    name: 'lets the last writer win',
+    promise: 'P5',
+    edits: [lastWriterWins],
+    scenario: 'halves',
+    caughtBy: 'conflicts-surfaced',
+  },
+  {
+    name: 'replaces the writes that it forgot in a restore',
+    promise: 'P5',
+    edits: [{ point: 'join-ranges', code: () => 'const joins = last?.author === author;' }],
+    scenario: 'lost-disk',
+    caughtBy: 'restored-copy',
+  },
+  {
+    name: 'accepts who is no member over HTTP',
+    promise: 'P6',
+    edits: [{ point: 'member-keys', code: () => 'const psks = () => [keys().own.psk, new Uint8Array(32)];' }],
+    scenario: 'intruder',
+    caughtBy: 'members-only',
+  },
+  {
+    name: 'accepts who is no member over libp2p',
+    promise: 'P6',
+    edits: [publicNetwork],
+    scenario: 'intruder',
+    caughtBy: 'members-only',
+  },
+  {
+    name: 'takes writes without the API token',
+    promise: 'P6',
+    edits: [{ point: 'check-writer', code: () => 'return WITHOUT_TOKENS;' }],
+    scenario: 'intruder',
+    caughtBy: 'write-access',
+  },
+  {
+    name: 'with closed reads, an anonymous watch streams all data',
+    promise: 'P10',
+    edits: [{ point: 'check-reader', code: (it) => `if (!request.path.endsWith('/watch')) ${it}` }],
+    scenario: 'revocation',
+    caughtBy: 'read-access',
+  },
+  {
+    name: 'a revoked member goes on replicating',
+    promise: 'P6',
+    edits: [{ point: 'is-outsider', code: () => 'return false;' }],
+    scenario: 'revocation',
+    caughtBy: 'revoked-stays-out',
+  },
+  {
+    name: 'forgets the revocations with its store',
+    promise: 'P6',
+    edits: [
+      { point: 'saved-certificates', code: () => 'const refused = 0;' },
+      { point: 'newcomer-member-list', code: () => ';' },
+    ],
+    scenario: 'pairs-damage',
+    caughtBy: 'revoked-stays-out',
+    backend: 'containers',
+    seed: 3,
+  },
+  {
+    name: 'accepts every cluster key that it ever had',
+    promise: 'P6',
+    edits: [
+      {
+        point: 'member-keys',
+        code: () => `
+          const known = new Set<Uint8Array>();
+          const psks = (): readonly Uint8Array[] => {
+            for (const { psk } of acceptedOf(keys())) known.add(psk);
+            return [...known];
+          };`,
+      },
+    ],
+    scenario: 'new-key',
+    caughtBy: 'removed-keys-stay-out',
+  },
+  {
+    name: 'w=all goes on waiting for a revoked member',
+    promise: 'P2',
+    edits: [{ point: 'dismiss-members', code: () => '' }],
+    scenario: 'revocation',
+    caughtBy: 'writes-recover',
+  },
+  {
+    name: 'stops polling a member over HTTP after one poll has failed',
+    promise: 'P4',
+    edits: [{ point: 'may-poll', code: (it) => `${it} if (detector.failures(id, 'http') > 0) return;` }],
+    scenario: 'halves',
+    caughtBy: 'links-recover',
+  },
+  {
+    name: 'keeps its long timeouts for ever after a freeze',
+    promise: 'P4',
+    edits: [{ point: 'fade-health', code: () => 'const faded = this.#multiplier - 1;' }],
+    scenario: 'restarts',
+    caughtBy: 'health-recovers',
+  },
+  {
+    name: 'leaves a connection open after each request over HTTP',
+    promise: 'P4',
+    edits: [
+      {
+        point: 'http-pool',
+        code: () => 'httpAgent: Reflect.construct(endpoint.agent.constructor, [{ keepAlive: true }]),',
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'pools-recover',
+  },
+  {
+    name: 'checks no signature',
+    promise: 'P6',
+    edits: [{ point: 'check-signature', code: () => 'return true;' }],
+    scenario: 'intruder',
+    caughtBy: 'no-forgery',
+  },
+  {
+    name: 'lies about its root',
+    promise: 'P8',
+    edits: [{ point: 'report-root', code: () => 'merkle_root: `${state.root.slice(0, -2)}00`,' }],
+    scenario: 'node-kill',
+    caughtBy: 'honest-root',
+  },
+  {
+    name: 'deletes its state when it is stopped',
+    promise: 'P9',
+    edits: [
+      {
+        point: 'stop-node',
+        code: (it) =>
+          `${it} process.getBuiltinModule('node:fs').rmSync(config.stateDir, { recursive: true });`,
+      },
+    ],
+    scenario: 'restarts',
+    caughtBy: 'no-lost-writes',
+    backend: 'processes',
+  },
+  {
+    name: 'is ready before it has the data',
+    promise: 'P9',
+    edits: [{ point: 'has-caught-up', code: () => "return 'done';" }],
+    scenario: 'lost-disk',
+    caughtBy: 'newcomer-waits',
+  },
+  {
+    name: 'does not encrypt HTTP between members',
+    promise: 'P10',
+    edits: [
+      {
+        point: 'encrypt-part',
+        code: () =>
+          'parts.push(Buffer.concat([plain.subarray(from, from + PLAIN_BYTES), Buffer.alloc(TAG_BYTES)]));',
+      },
+      { point: 'decrypt-part', code: () => 'const plain = part.subarray(0, -TAG_BYTES);' },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'private-traffic',
+  },
+  {
+    name: 'does not encrypt libp2p',
+    promise: 'P10',
+    edits: [
+      publicNetwork,
+      {
+        point: 'noise-cipher',
+        code: () => `const encrypter = noise({ crypto: {
+          ...(await import('@chainsafe/libp2p-noise')).pureJsCrypto,
+          chaCha20Poly1305Encrypt: (plain) => Buffer.concat([plain.subarray(), Buffer.alloc(16)]),
+          chaCha20Poly1305Decrypt: (packet) => packet.subarray(0, packet.byteLength - 16),
+        } });`,
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'private-traffic',
+  },
+  {
+    name: 'refuses writes while it is alone',
+    promise: null,
+    edits: [
+      {
+        point: 'accept-alone',
+        code: () => `
+          const { mode, lastSwitch } = this.mode();
+          const isAlone = mode === 'NONE' && lastSwitch !== null;
+          if (need <= 1) return isAlone ? { ok: false, reason: 'members', reachable: 1, need: 2 } : null;`,
+      },
+    ],
+    scenario: 'halves',
+    caughtBy: 'availability',
+  },
+  {
+    name: 'holds writes back until it reaches a majority',
+    promise: null,
+    edits: [holdsWritesBack("needOf('majority', this.#roster.count)")],
+    scenario: 'halves',
+    caughtBy: 'availability',
+  },
+  {
+    name: 'holds writes back while it is alone',
+    promise: null,
+    edits: [holdsWritesBack('Math.min(2, this.#roster.count)')],
+    scenario: 'halves',
+    caughtBy: 'availability',
+  },
+  // One for each kind of operation.
+  {
+    name: 'ignores w=',
+    promise: 'P1',
+    edits: [{ point: 'members-needed', code: () => 'const need = 1;' }],
+    scenario: 'lost-disk',
+    caughtBy: 'write-acks',
+  },
+  {
+    name: 'counts one member too few for each that it has forgotten',
+    promise: 'P1',
+    edits: [
+      {
+        point: 'dismiss-members',
+        code: (it) => `
+          this.forgotten = (this.forgotten ?? 0) + [...this.#list].filter((id) => !list.has(id)).length;
+          ${it}`,
+      },
+      {
+        point: 'members-needed',
+        code: (it) => it.replace('.count', '.count - (this.#roster.forgotten ?? 0)'),
+      },
+    ],
+    scenario: 'lost-disk',
+    caughtBy: 'write-acks',
+  },
+  {
+    name: 'does not replicate deletes',
+    promise: 'P1',
+    edits: [{ point: 'admit-each', code: (it) => `${it} if (record.value === null) continue;` }],
+    scenario: 'p2p-cut',
+    caughtBy: 'deletes',
+  },
+  {
+    name: 'ignores conditions',
+    promise: null,
+    edits: [{ point: 'check-condition', code: () => 'if (true) return null;' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'conditions',
+  },
+  {
+    name: 'never ends a time-to-live',
+    promise: null,
+    edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = 0;' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'expiry',
+  },
+  {
+    name: 'ends a time-to-live early',
+    promise: null,
+    edits: [{ point: 'time-of-expiry', code: () => 'const nowMs = Math.min(step.wallMs, agreed) + 900;' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'expiry',
+  },
+  {
+    name: 'drops the time-to-live of a write with a condition or w=',
+    promise: null,
+    edits: [
+      {
+        point: 'members-needed',
+        code: (it) => `${it}
+          if (precondition !== null || acks !== null)
+            write = { ...write, entries: write.entries.map(({ ttlMs, ...entry }) => entry) };`,
+      },
+    ],
+    scenario: 'halves',
+    caughtBy: 'expiry',
+  },
+  {
+    name: 'writes half of a batch',
+    promise: null,
+    edits: [
+      { point: 'read-batch', code: () => 'const entries = readBatch(json).filter((_, i) => i % 2 === 0);' },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'batches',
+  },
+  {
+    name: 'skips a key between two pages',
+    promise: null,
+    edits: [
+      {
+        point: 'page-of-entries',
+        code: () => `
+          const { entries: more, unreadable, next } =
+            await api.entries(listed, limit + 1, pageBytesMax, isLenient(response.req));
+          const entries = more.slice(0, limit);`,
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'listing',
+  },
+  {
+    name: 'tells no watch of deletes',
+    promise: null,
+    edits: [
+      {
+        point: 'is-unchanged',
+        code: () => 'if (seen.version === versionOf(before) || seen.version === null) return;',
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'watch',
+  },
+  {
+    name: 'skips the changes that a resumed watch has missed',
+    promise: null,
+    edits: [{ point: 'resume-watch', code: () => 'this.#begin(changes.end, known.last);' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'watch',
+  },
+  {
+    name: 'leaves tombstones out of proofs',
+    promise: 'P8',
+    edits: [
+      {
+        point: 'records-of-proof',
+        code: () =>
+          'const records = view === null || view.winner.value === null ? [] : [view.winner, ...view.siblings];',
+      },
+    ],
+    scenario: 'p2p-cut',
+    caughtBy: 'proofs',
+  },
+  {
+    name: 'accepts two times of expiry',
+    promise: 'P7',
+    edits: [{ point: 'one-expiry', code: () => '' }],
+    scenario: 'p2p-cut',
+    caughtBy: 'bad-input',
+  },
+  {
+    name: 'the ledger checks no funds',
+    promise: null,
+    edits: [{ point: 'ledger-funds-check', code: () => 'return true;' }],
+    scenario: 'ledger',
+    caughtBy: 'no-overdraft',
+  },
+  {
+    name: 'the ledger has a quorum of one',
+    promise: null,
+    edits: [{ point: 'ledger-quorum', code: () => 'return 1;' }],
+    scenario: 'ledger',
+    caughtBy: 'money-kept',
+  },
+  {
+    name: 'the ledger lets a witness vote that has lost records',
+    promise: null,
+    edits: [{ point: 'ledger-lost-votes', code: () => 'const isCurrent = (_: unknown): boolean => true;' }],
+    scenario: 'pairs-damage',
+    caughtBy: 'money-kept',
+    backend: 'containers',
+    seed: 3,
+  },
+  {
+    name: 'the ledger needs all its witnesses',
+    promise: null,
+    edits: [{ point: 'ledger-quorum', code: () => 'return witnesses;' }],
+    scenario: 'ledger',
+    caughtBy: 'payments-go-on',
+  },
+  {
+    name: 'the ledger fences no rival',
+    promise: null,
+    edits: [{ point: 'ledger-fencing', code: () => 'return false;' }],
+    scenario: 'ledger',
+    caughtBy: 'money-kept',
+  },
+  {
+    name: 'the ledger accepts a payment after its deadline',
+    promise: null,
+    edits: [{ point: 'ledger-deadline', code: () => 'return false;' }],
+    scenario: 'ledger',
+    caughtBy: 'in-time',
+  },
+  {
+    name: 'the ledger forgets all ids at a checkpoint',
+    promise: null,
+    edits: [{ point: 'ledger-checkpoint', code: () => '' }],
+    scenario: 'ledger',
+    caughtBy: 'one-outcome',
+  },
+  {
+    name: 'the ledger applies a credit twice',
+    promise: null,
+    edits: [{ point: 'ledger-credit', code: (it) => `${it} ${it}` }],
+    scenario: 'ledger',
+    caughtBy: 'money-kept',
+  },
+];
+
+/** Neither answers nor refuses writes until it reaches enough members. @param need code that gives their number */
+function holdsWritesBack(need: string): Edit {
+  return {
+    point: 'acknowledge-write',
+    code: (it) => `
+      (this.held ??= []).push(...writes);
+      if (this.#roster.refusal(${need}) !== null) return;
+      writes = this.held.splice(0);
+      ${it}`,
+  };
+}

@@ -1,0 +1,90 @@
+import { writeFileSync } from 'node:fs';
+import path from 'node:path';
+import type { RequestHandler } from 'express';
+import { disk } from '../../node/config/exposure.ts';
+import { readTokens } from '../../node/config/token-file.ts';
+import { CALLS } from '../../node/http/openapi/calls.ts';
+import { apiServer } from '../../test/support/api-server.ts';
+import type { ApiOptions } from '../../test/support/api-server.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { FakeLattice } from '../../test/support/fake-lattice.ts';
+import { CheckerSet } from '../../chaos/core/checker.ts';
+import { seeded } from '../../chaos/core/util/seeded.ts';
+import { Bank } from '../../gate/cluster/bank.ts';
+import { LatticeClient } from '../../gate/cluster/client.ts';
+import { OBSERVED } from '../../gate/observations.ts';
+import type { Probe } from '../../gate/observations.ts';
+import { callersOf } from '../../gate/requests/callers.ts';
+import { generateRequests } from '../../gate/requests/generate.ts';
+import { Pass } from '../../gate/requests/pass.ts';
+import { REQUEST_CHECKERS } from '../../gate/requests/workload.ts';
+
+/** In a node, the core refuses reserved keys. */
+class Lattice extends FakeLattice {
+  override async write(...request: Parameters<FakeLattice['write']>): ReturnType<FakeLattice['write']> {
+    if (!request[0].some(({ key }) => key.startsWith('\0'))) return super.write(...request);
+    return { ok: false, reason: 'invalid', detail: 'A reserved key.', root: this.root() };
+  }
+}
+
+const bank = new Bank();
+const PASSED = { 'bad-input': 'pass P7', 'write-access': 'pass P6', 'read-access': 'pass P10' };
+
+it('generates a valid and an invalid request for every route', () => {
+  for (const isValid of [true, false]) {
+    const routes = generateRequests().flatMap((one) => (one.isValid === isValid ? one.route : []));
+    expect([...new Set(routes)].sort()).toEqual(CALLS.map(({ id }) => id).sort());
+  }
+});
+
+it('passes the API of a bank', async () => {
+  expect(await verdictsOf(bank)).toEqual(PASSED);
+});
+
+it('says nothing about privacy where reads are open', async () => {
+  expect(await verdictsOf(null)).toEqual({ ...PASSED, 'read-access': 'pass ' });
+});
+
+it('fails open reads in a bank, and a wrong limit', async () => {
+  const verdicts = await verdictsOf(bank, { closedReads: false, valueBytesMax: 65_537 });
+  expect(verdicts).toMatchObject({ 'read-access': 'fail P10', 'bad-input': 'fail P7' });
+});
+
+it('fails a refused write that changes a key, and leaves a route without an answer open', async () => {
+  const api = new Lattice();
+  const bug: RequestHandler = async (request, response, next) => {
+    if (request.path === '/metrics' && request.method === 'HEAD') return void response.sendStatus(503);
+    if (request.method !== 'PUT' || request.headers.origin === undefined) return next();
+    const key = decodeURIComponent(request.path.split('/').at(-1) ?? '');
+    await api.write([{ key, value: '1' }], null, null);
+    next();
+  };
+  const verdicts = await verdictsOf(null, {}, { api, extensions: [bug] });
+  expect(verdicts).toEqual({ ...PASSED, 'write-access': 'fail P6', 'read-access': 'unknown ' });
+});
+
+async function verdictsOf(
+  secured: Bank | null,
+  options: ApiOptions = {},
+  modules: Parameters<typeof apiServer>[0] = { api: new Lattice() },
+): Promise<object> {
+  const file = path.join(newDirectory(), 'api.tokens');
+  writeFileSync(file, bank.tokensFile, { mode: 0o600 });
+  const apiTokens = secured && readTokens(file, { complain: () => undefined, warn: () => undefined }, disk);
+  const server = apiServer(modules, { apiTokens, closedReads: secured !== null, waitMaxMs: 1, ...options });
+  const port = await server.listen();
+  const apiToken = secured?.apiToken ?? null;
+  const client = new LatticeClient(() => `http://127.0.0.1:${port}`, apiToken, { timeoutMs: 10_000 });
+  const pass = new Pass(callersOf({ apiToken, bank: secured }), seeded(1));
+  const checkers = new CheckerSet(REQUEST_CHECKERS, ['a']);
+  const record = (probe: Probe): void => checkers.add({ ...OBSERVED.probe.op(probe, 'a'), time: 0 });
+  try {
+    for (let turn = 0; turn < 30; turn += 1) await pass.send(client, Infinity, record);
+  } finally {
+    client.close();
+    await server.close();
+  }
+  pass.open.forEach(record);
+  const results = checkers.verdicts();
+  return Object.fromEntries(results.map((one) => [one.checker, `${one.verdict} ${one.promises?.join()}`]));
+}

@@ -1,0 +1,292 @@
+/** The ledger's archive and its keys in the lattice, on real nodes. Each test has a ledger of its own. */
+import { execFileSync } from 'node:child_process';
+import { cpSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { poll } from '../../chaos/core/util/poll.ts';
+import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
+import { idOf } from '../../gate/ledger/ops.ts';
+import type { LedgerProcess } from '../../gate/ledger/process.ts';
+import { Ledger } from '../../gate/ledger/sites.ts';
+import { LatticeClient } from '../../client/index.ts';
+import { archivedLines } from '../../ledger/archive.ts';
+import { newDirectory } from '../../chaos/test/support/directory.ts';
+import { checkCommand, needs } from '../../chaos/test/support/requirements.ts';
+
+const CHECKOUT = join(import.meta.dirname, '..', '..');
+const RELEASE_2_0 = 'c665919b';
+const WAIT_MS = 30_000;
+const TEST_MS = 180_000;
+/** A site forgets an entry only after its deadline, so the deadlines are short. */
+const DEADLINE_MS = 3_000;
+const STATE_BYTES_MAX = 1_000_000;
+
+let cluster: RealCluster;
+let ledger: Ledger;
+let sentCount = 0;
+let settledCount = 0;
+
+beforeEach(async () => {
+  cluster = await openCluster('processes', {
+    nodes: 5,
+    runId: `ledger-archive-${process.pid}`,
+    main: process.env['BUILT_NODE'] ?? '',
+    env: { AETHEL_STATE_BYTES_MAX: String(STATE_BYTES_MAX) },
+  });
+  settledCount = 0;
+}, TEST_MS);
+
+afterEach(async () => {
+  await ledger.close();
+  await cluster.close();
+});
+
+describe('a site that is lost after it has passed checkpoints in a cut', () => {
+  it(
+    'continues after the last entry of its archive',
+    async () => {
+      const heir = await loseNorth();
+      await heir.start();
+      await until(async () => (await readNorthHead(heir)).sequence === 12);
+      await recover(heir);
+
+      // Entry 13 was in no closed segment, so it is lost with its nodes.
+      settledCount = 12;
+      await payUntilRemoved(heir, 16);
+      await expectSoundAudit();
+    },
+    TEST_MS,
+  );
+
+  it(
+    'keeps all later entries if the archive of the abandoned branch turns up after the recovery',
+    async () => {
+      const heir = await loseNorth();
+      renameSync(getArchive(), `${getArchive()}.away`);
+      await heir.start();
+      await until(async () => (await readNorthHead(heir)).sequence === 4);
+      await recover(heir);
+      await heir.kill();
+      cpSync(`${getArchive()}.away`, getArchive(), { recursive: true });
+      await restart(heir);
+
+      settledCount = 4;
+      await payUntilRemoved(heir, 13);
+      expect(await expectSoundAudit()).toContain('abandoned 8 archived entries');
+    },
+    TEST_MS,
+  );
+});
+
+it(
+  'pays while its archive fails, also after a restart, raises an alarm, and catches up',
+  async () => {
+    await startLedger();
+    const north = getProcess('north-1');
+    // No user can create a file below a file, not even root.
+    writeFileSync(getArchive(), '');
+    await payUntilRemoved(north, 6);
+    await getProcess('north-2').kill();
+    await restart(north);
+    await pay(north, 3);
+    await until(async () => (await north.ask('/health')).includes('The archive cannot be written'));
+    expect((await fetch(`${north.url}/health`)).status).toBe(200);
+    expect(await north.ask('/metrics')).toContain('aethel_ledger_archive_failing 1');
+    expect(north.log).toMatch(/"level":"error","message":"the archive cannot be written"/);
+
+    rmSync(getArchive());
+    await until(async () => (await north.ask('/metrics')).includes('aethel_ledger_archive_failing 0'));
+    await expectSoundAudit();
+    await until(async () => !(await listLattice()).some(({ key }) => key.includes('/backlog/')));
+    expect(readdirSync(getArchive()).filter((name) => name.endsWith('.part'))).toEqual([]);
+  },
+  TEST_MS,
+);
+
+it(
+  'reuses its keys while a node stays dead',
+  async () => {
+    await startLedger();
+    const north = getProcess('north-1');
+    await cluster.nodes[3]?.kill();
+    for (let round = 0; round < 4; round += 1) {
+      await pay(north, 30);
+      await payUntilRemoved(north, settledCount);
+    }
+    const metrics = await (await fetch(`${getUrl(0)}/metrics`)).text();
+    expect(metrics).toMatch(/^aethel_state_tombstones 0$/m);
+    expect((await listLattice()).length).toBeLessThan(settledCount * 0.75);
+    await restart(getProcess('south-1'));
+    await until(async () => (await readNorthHead(getProcess('south-1'))).sequence === settledCount);
+    await expectSoundAudit();
+  },
+  TEST_MS,
+);
+
+it(
+  'names the cause when its nodes are full',
+  async () => {
+    await startLedger();
+    const north = getProcess('north-1');
+    await fillNodes();
+    await until(async () => {
+      await north.pay([createTransfer(north)], 500);
+      return /"paused".*A node is full.*AETHEL_STATE_BYTES_MAX/.test(await north.ask('/health'));
+    });
+  },
+  TEST_MS,
+);
+
+needs(checkCommand('the history of the repository', `git cat-file -e ${RELEASE_2_0}`)).it(
+  'upgrades a ledger of release 2.0, one site after the other',
+  async () => {
+    const installation = newDirectory();
+    const tarball = execFileSync('git', ['archive', RELEASE_2_0, 'ledger', 'client', 'package.json'], {
+      cwd: CHECKOUT,
+      maxBuffer: Infinity,
+    });
+    execFileSync('tar', ['-x'], { cwd: installation, input: tarball });
+    symlinkSync(join(CHECKOUT, 'node_modules'), join(installation, 'node_modules'), 'junction');
+    await startLedger(join(installation, 'ledger/main.ts'));
+    const [north, north2, south, south2] = ['north-1', 'north-2', 'south-1', 'south-2'].map(getProcess) as [
+      LedgerProcess,
+      LedgerProcess,
+      LedgerProcess,
+      LedgerProcess,
+    ];
+    await payUntilRemoved(north, 3);
+    await pay(south, 4);
+    const transfer = createTransfer(north, WAIT_MS);
+    const [before] = await north.pay([transfer], WAIT_MS);
+    settledCount += 1;
+
+    for (const folder of ['ledger', 'client'])
+      cpSync(join(CHECKOUT, folder), join(installation, folder), { recursive: true });
+    await north2.kill();
+    await restart(north);
+    await restart(north2);
+    expect(await north.pay([transfer], WAIT_MS)).toEqual([before]);
+    await pay(north, 4);
+    await pay(south, 4);
+    await south2.kill();
+    await restart(south);
+
+    await payUntilRemoved(south, 9);
+    const moreThanItsShare = { ...createTransfer(south, WAIT_MS), amount: 900_000 };
+    expect(await south.pay([moreThanItsShare], WAIT_MS)).toMatchObject([{ outcome: 'settled' }]);
+    settledCount += 1;
+    await expectSoundAudit();
+  },
+  TEST_MS,
+);
+
+/** An entry with one payment counts as 21 operations, so every third entry has a checkpoint. */
+async function startLedger(program?: string): Promise<void> {
+  ledger = await Ledger.start({ cluster, issued: { ana: 0, bia: 1_000_000 }, checkpointEvery: 60, program });
+}
+
+/** The north has 13 entries, of which the other nodes have seen 4. @returns its successor, which does not run yet */
+async function loseNorth(): Promise<LedgerProcess> {
+  await startLedger();
+  const north = getProcess('north-1');
+  await pay(north, 4);
+  await until(async () => (await readNorthHead(getProcess('south-1'))).sequence === 4);
+  const others = cluster.nodes.slice(2);
+  await Promise.all(others.map((node) => node.kill()));
+  await pay(north, 9);
+  await until(async () => [...archivedLines([getArchive()], 'north')].filter(Boolean).length === 12);
+
+  await Promise.all([north, getProcess('north-2'), ...cluster.nodes.slice(0, 2)].map((one) => one.kill()));
+  await Promise.all(others.map((node) => node.start()));
+  return ledger.add({ name: 'heir', site: 'north', home: 'node3' }, ['node3', 'node4', 'node5']);
+}
+
+/** Follows the steps in the ledger's README. */
+async function recover(heir: LedgerProcess): Promise<void> {
+  const { hash } = await readNorthHead(heir);
+  await until(async () => (await readNorthHead(getProcess('south-1'))).hash === hash);
+  const key = (await ledger.run(['keygen'], '', 'north')).output.trim();
+  const witnesses = [2, 3, 4].map(getUrl);
+  const words = ['recover', '--at', heir.url, '--after', hash, `--key=${key}`, '--witnesses', ...witnesses];
+  expect((await ledger.run(words)).output).toContain('carried out');
+  await heir.untilServing();
+}
+
+/** Each payment gets an entry of its own. */
+async function pay(at: LedgerProcess, count: number): Promise<void> {
+  for (let i = 0; i < count; i += 1) {
+    expect(await at.pay([createTransfer(at)], WAIT_MS)).toMatchObject([{ outcome: 'settled' }]);
+    settledCount += 1;
+  }
+}
+
+/** Pays slowly until this entry has left the lattice. */
+async function payUntilRemoved(at: LedgerProcess, sequence: number): Promise<void> {
+  const header = `{"site":"${at.site}","sequence":${sequence},`;
+  await pay(at, Math.max(0, sequence - settledCount) + 18);
+  const isRemoved = async (): Promise<true | null> => {
+    await pay(at, 1);
+    const values = (await listLattice()).map(({ value }) => String(Reflect.get(Object(value), 'header')));
+    return values.some((value) => value.startsWith(header)) ? null : true;
+  };
+  expect(await poll(isRemoved, { everyMs: 500, budgetMs: WAIT_MS })).toBe(true);
+}
+
+function createTransfer({ site }: LedgerProcess, leftMs = DEADLINE_MS) {
+  return { id: idOf(site, Date.now() + leftMs, (sentCount += 1)), from: 'bia', to: 'ana', amount: 1 };
+}
+
+/** @returns the output of the audit */
+async function expectSoundAudit(): Promise<string> {
+  const { output } = await ledger.run(['audit', ...(await ledger.export())]);
+  expect(output).toMatch(new RegExp(`^sound: \\d+ entries with ${settledCount} settled`, 'm'));
+  return output;
+}
+
+async function fillNodes(): Promise<void> {
+  const client = new LatticeClient({ endpoints: getUrl(0), callMs: 2_000 });
+  let written = 0;
+  for (const batchSize of [200, 10, 1]) {
+    for (let isFull = false; !isFull && written < STATE_BYTES_MAX / 100;) {
+      const entries = Array.from({ length: batchSize }, () => ({
+        key: `filler/${(written += 1)}`,
+        value: 1,
+      }));
+      isFull = (await client.batch(entries).catch(() => null)) === null;
+    }
+  }
+}
+
+async function listLattice() {
+  const found = [];
+  for await (const one of new LatticeClient({ endpoints: getUrl(4) }).list({ prefix: 'ledger/' }))
+    found.push(one);
+  return found;
+}
+
+async function readNorthHead(at: LedgerProcess): Promise<{ sequence: number; hash: string }> {
+  const [, sequence, hash = ''] =
+    /"name":"north","sequence":(\d+),"hash":"(\w+)"/.exec(await at.ask('/sites')) ?? [];
+  return { sequence: Number(sequence), hash };
+}
+
+async function restart(one: LedgerProcess): Promise<void> {
+  await one.kill();
+  await one.start();
+  await one.untilServing();
+}
+
+async function until(holds: () => Promise<boolean>): Promise<void> {
+  expect(await poll(async () => (await holds()) || null, { everyMs: 100, budgetMs: WAIT_MS })).toBe(true);
+}
+
+function getProcess(name: string): LedgerProcess {
+  return ledger.processes.find((one) => one.name === name) as LedgerProcess;
+}
+
+function getArchive(): string {
+  return join(ledger.directory, 'north', 'archive');
+}
+
+function getUrl(node: number): string {
+  return cluster.nodes[node]?.url ?? '';
+}

@@ -1,0 +1,47 @@
+/** Bugs that are planted both in real nodes (gate/test) and in simulated ones (mutants.ts). */
+import type { Edit } from '../../gate/byzantine/edits.ts';
+
+/** Goes with every planted bug. Otherwise an `always` could stop the node before a checker sees the bug. */
+export const withoutAssertions: Edit = { point: 'check-invariant', code: () => 'return;' };
+
+export const dropsAcknowledged: Edit = {
+  point: 'acknowledge-write',
+  code: () => `
+    const accepted = writes.flatMap((write) => {
+      this.seen = (this.seen ?? 0) + 1;
+      if (this.seen % 16 > 0) return this.#accept(write) ?? [];
+      const written = write.entries.map(({ key }) => ({ key, version: 'f'.repeat(64), created: true, replaced: [] }));
+      this.#reply(write.request, { ok: true, written, acks: 1 });
+      return [];
+    });`,
+};
+
+export const saysP2pWhileUp: Edit = {
+  point: 'p2p-evidence',
+  code: () => "const p2pReached = this.reach.mayUse('p2p') ? 1 : 0;",
+};
+
+export const swallowsSiblings: Edit = {
+  point: 'remove-replaced',
+  code: (it) => `${it} for (const gone of this.#store.live(record.key).slice(1)) this.#forget(gone.id);`,
+};
+
+export const lastWriterWins: Edit = {
+  point: 'find-replaced',
+  code: () => `
+    const isOlder = live.some((record) => compareRecords(record, incoming) > 0);
+    if (isOlder) return { outcome: 'covered', live, removed: [] };
+    const removed = live;`,
+};
+
+export const prefersOwn: Edit = {
+  point: 'is-incoming-covered',
+  code: () => `
+    const isNew = live.some((record) => isCovered(record, incoming));
+    if (live.length > 0 && !isNew) return { outcome: 'covered', live, removed: [] };`,
+};
+
+export const mergesNoAnswer: Edit = {
+  point: 'merge-answer',
+  code: () => 'const { fresh, refused } = this.#filter.merge([], peer, lung);',
+};
