@@ -4,13 +4,12 @@
  */
 import { Option } from 'commander';
 import { whole } from '../../chaos/core/util/whole-number.ts';
+import { modeAfterCut, RECOVERY } from '../../gate/budgets.ts';
 import { buildNode } from '../build.ts';
 import { startAethel } from '../cluster/aethel.ts';
 import { idle, oneNode, spread } from '../cluster/measures.ts';
 import { METRICS } from '../cluster/metrics.ts';
-import { withObservedCluster, type ObservedCluster } from '../failover/observed-cluster.ts';
-import { problemsOf, timesOf } from '../failover/report.ts';
-import { runRound, type Round } from '../failover/round.ts';
+import { BLACK_HOLE, groupMeasurements, reportUnlessPassed, runSteps } from '../failover/lab-run.ts';
 import { labOptionsOf, type Build } from '../nodes.ts';
 import { withSandbox } from '../sandbox.ts';
 import { median, onlyOption, type Context, type Row, type Suite } from '../suite.ts';
@@ -28,7 +27,7 @@ const COMPARED = {
   spreadCpuUs: METRICS.spreadCpuUs,
   memoryMb: { ...METRICS.memoryMb, threshold: COST },
   failover: { name: 'failover: P2P dropped → sync_mode HTTP', unit: 'ms', threshold: COST },
-  failback: { name: 'failback: lifted → P2P and equal roots', unit: 'ms', threshold: COST },
+  failback: { name: 'failback: lifted → P2P and new writes everywhere', unit: 'ms', threshold: COST },
 } satisfies Compared;
 
 const MEASURES = ['writes', 'memory', 'failover'] as const;
@@ -105,53 +104,28 @@ async function compareLoad(
   );
 }
 
-/** Timers decide these times, so one cluster of each build serves all pairs. */
+/** Each turn is one run of the lab, on a cluster of its own. */
 async function compareFailover(
   builds: Pair<Build>,
   { pairs, rounds }: Options,
-  { signal, progress }: Context,
+  context: Context,
 ): Promise<readonly Row[]> {
-  const withCluster = <T>(build: Build, work: (cluster: ObservedCluster) => Promise<T>): Promise<T> =>
-    withObservedCluster('processes', { ...labOptionsOf(build), signal }, work);
-  let invalid = 0;
+  let doubtfulRuns = 0;
+  const measure = async (side: keyof typeof builds): Promise<Readonly<Record<string, number>>> => {
+    const build = labOptionsOf(builds[side]);
+    const results = await runSteps({ backend: 'processes', build, steps: [BLACK_HOLE], rounds }, context);
+    if (!reportUnlessPassed(`${side} build`, results)) doubtfulRuns += 1;
 
-  const compareClusters = async (clusters: Pair<ObservedCluster>): Promise<readonly Row[]> => {
-    const blackHole = async (side: keyof typeof clusters, number: number): Promise<Round> => {
-      const round = await runRound(clusters[side], {
-        fault: 'black-hole',
-        number,
-        victim: number,
-        probes: number === 0,
-      });
-      for (const problem of problemsOf(round)) console.log(`note: ${side} build, ${problem}`);
-      if (round.failedChecks.length > 0 || round.timedOut.length > 0) invalid += 1;
-      return round;
-    };
-    // Round 0 is the warm-up. It also probes every port, to prove that the fault is what it should be.
-    await byTurns(0, (side) => blackHole(side, 0));
-    return comparePairs(pairs, progress, (pair) =>
-      byTurns(pair, async (side) => {
-        const done: Round[] = [];
-        for (let i = 1; i <= rounds; i += 1) done.push(await blackHole(side, pair * rounds + i));
-        return {
-          failover: median(timesOf(done, 'black-hole', 'failover')),
-          failback: median(timesOf(done, 'black-hole', 'recovered')),
-        };
-      }),
-    );
+    const series = groupMeasurements(results);
+    const getMedian = (name: string): number => median(series.get(name)?.times ?? [NaN]);
+    return { failover: getMedian(modeAfterCut('a node', 'HTTP')), failback: getMedian(RECOVERY) };
   };
-  const rows = await withCluster(builds.new, (ours) =>
-    withCluster(builds.old, (theirs) => compareClusters({ new: ours, old: theirs })),
-  );
+
+  const rows = await comparePairs(pairs, context.progress, (pair) => byTurns(pair, measure));
   // A median would hide these.
   return [
     ...rows,
-    {
-      name: 'rounds with a timeout or a failed check',
-      unit: 'rounds',
-      value: invalid,
-      threshold: { atMost: 0 },
-    },
+    { name: 'runs that did not pass', unit: 'runs', value: doubtfulRuns, threshold: { atMost: 0 } },
   ];
 }
 

@@ -1,38 +1,41 @@
 /**
- * Measures failover and failback of five real nodes: many rounds of every fault with quantiles, false mode switches on
- * a saturated machine, and the cost of an idle node. README.md says how it measures.
+ * Measures failover and failback of five real nodes: many rounds of every fault with quantiles, the time that gossip
+ * takes, and false mode switches on a saturated machine. README.md says how it measures.
  */
-import { once } from 'node:events';
-import { setTimeout as delay } from 'node:timers/promises';
 import { Option } from 'commander';
-import { spawnBusy } from '../../gate/cluster/processes/busy.ts';
-import { quantile } from '../../chaos/core/util/quantile.ts';
 import type { Backend } from '../../chaos/core/cluster.ts';
-import { BUDGETS_MS } from '../../gate/budgets.ts';
+import { FAULT_EVENT } from '../../chaos/core/history/events.ts';
+import type { Op } from '../../chaos/core/history/op.ts';
+import { quantile } from '../../chaos/core/util/quantile.ts';
 import { whole } from '../../chaos/core/util/whole-number.ts';
-import type { StartReport } from '../../gate/cluster/cluster.ts';
+import { TimelineBuilder } from '../../chaos/report/timeline.ts';
+import { BUDGETS_MS } from '../../gate/budgets.ts';
+import { OBSERVED } from '../../gate/observations.ts';
+import { LATTICE } from '../../gate/target.ts';
 import { buildNode } from '../build.ts';
 import { labOptionsOf } from '../nodes.ts';
 import type { Context, Row, Suite } from '../suite.ts';
-import { FAULTS, type FaultName } from './faults.ts';
-import { withObservedCluster, type ObservedCluster } from './observed-cluster.ts';
-import { problemsOf, renderRounds, timesOf } from './report.ts';
-import { runRound, switchesOf, type Measure, type Round } from './round.ts';
-import { isSteady } from './watch.ts';
-import { unseenMs } from './write-probe.ts';
-
-const STEADY_WRITES = 200;
-const STEADY_LIMIT_MS = 60_000;
-const IDLE_MS = 20_000;
-/** Time after the last write for its traffic to end, and for the nodes to slow their heartbeats. */
-const SETTLE_MS = 6_000;
-const BUSY_PROCESSES = 4;
+import { BLACK_HOLE, groupMeasurements, NODE_COUNT, reportUnlessPassed, runSteps } from './lab-run.ts';
+import type { LabRunOptions } from './lab-run.ts';
 
 interface Options {
   readonly cluster: Backend;
   readonly rounds: number;
   readonly saturatedSeconds: number;
 }
+
+type Nodes = Pick<LabRunOptions, 'backend' | 'build'>;
+
+const FAULTS = {
+  'black-hole': BLACK_HOLE,
+  'one-way': { ...BLACK_HOLE, direction: 'in' },
+  'both-cut': { isolate: 'one', after: '1s', for: '3s' },
+  kill: { kill: 'one', after: '1s', for: '1s' },
+  freeze: { freeze: 'one', after: '1s', for: '3s' },
+};
+/** A fresh node is several times slower than one whose code is compiled, so the first writes do not count. */
+const WARM_UP_MS = 10_000;
+const GOSSIP_MS = 10_000;
 
 export const failover: Suite<Options> = {
   name: 'failover',
@@ -51,123 +54,75 @@ async function run(
   { cluster, rounds, saturatedSeconds }: Options,
   context: Context,
 ): Promise<readonly Row[]> {
-  const { sandbox, signal, progress } = context;
-  const build = cluster === 'processes' ? labOptionsOf(await buildNode(sandbox)) : {};
-  return withObservedCluster(cluster, { ...build, signal, progress }, async (observed) => [
-    ...(await measureFaults(observed, rounds, context)),
-    // These follow the rounds: a fresh node costs several times as much as one whose code is compiled.
-    ...(await measureReadable(observed, context)),
-    await measureIdle(observed, context),
-    await countFalseSwitches(observed, saturatedSeconds, context),
-  ]);
+  const build = cluster === 'processes' ? labOptionsOf(await buildNode(context.sandbox)) : {};
+  const nodes = { backend: cluster, build };
+  return [
+    ...(await measureFaults(nodes, rounds, context)),
+    ...(await measureGossip(nodes, context)),
+    await countFalseSwitches(nodes, saturatedSeconds, context),
+  ];
 }
 
-/** Faults take turns, so that a slow minute of the machine hits all of them. The victims rotate too. */
-async function measureFaults(
-  observed: ObservedCluster,
-  count: number,
-  { progress }: Context,
-): Promise<readonly Row[]> {
-  const rounds: Round[] = [];
-  const starts: StartReport[] = [];
-  for (let number = 1; number <= count; number += 1) {
-    progress(`round ${number} of ${count}`);
-    for (const [i, fault] of FAULTS.entries()) {
-      const round = await runRound(observed, { fault, number, victim: number + i, probes: number === 1 });
-      for (const problem of problemsOf(round)) console.log(`note: ${problem}`);
-      rounds.push(round);
-      const victim = observed.cluster.nodes.find(({ name }) => name === round.victim);
-      // The node runs again by now, so this only returns the times of its start.
-      if (fault === 'kill' && victim !== undefined) starts.push(await victim.start());
-    }
+async function measureFaults(nodes: Nodes, rounds: number, context: Context): Promise<readonly Row[]> {
+  const rows: Row[] = [];
+  let doubtfulRuns = 0;
+  for (const [fault, step] of Object.entries(FAULTS)) {
+    context.progress(`${rounds} rounds of ${fault}`);
+    const results = await runSteps({ ...nodes, steps: [step], rounds }, context);
+    if (!reportUnlessPassed(fault, results)) doubtfulRuns += 1;
+
+    for (const [name, { times, budgetMs }] of groupMeasurements(results))
+      rows.push(createTimeRow(`${fault}: ${name}, p99`, times, 0.99, budgetMs));
   }
-  console.log(`\n${renderRounds(rounds)}`);
-
-  const p99 = (name: string, fault: FaultName, measure: Measure, budgetMs?: number): Row =>
-    timeRow(`${name}, p99`, quantile(timesOf(rounds, fault, measure), 0.99), budgetMs);
-  const afterStart = (name: string, field: 'answersAt' | 'servesAt'): Row =>
-    timeRow(
-      `${name}, p99`,
-      quantile(
-        starts.map((start) => start[field] - start.launchedAt),
-        0.99,
-      ),
-    );
   return [
-    ...(['black-hole', 'one-way'] as const).flatMap((fault) => [
-      p99(`${fault} → sync_mode HTTP`, fault, 'failover', BUDGETS_MS.failover),
-      p99(`${fault}, longest unseen fresh write`, fault, 'unseen', BUDGETS_MS.unseen),
-      p99(`${fault} lifted → P2P and equal roots`, fault, 'recovered', BUDGETS_MS.recovery),
-    ]),
-    p99('both-cut → sync_mode NONE', 'both-cut', 'failover', BUDGETS_MS.failover),
-    p99('both-cut lifted → P2P and equal roots', 'both-cut', 'recovered', BUDGETS_MS.recovery),
-    p99('kill → noticed by all others', 'kill', 'detect', BUDGETS_MS.noticed),
-    p99('freeze → noticed by all others', 'freeze', 'detect'),
-    p99('thaw → P2P and equal roots', 'freeze', 'recovered'),
-    afterStart('start → HTTP answers', 'answersAt'),
-    afterStart('start → API serves', 'servesAt'),
-    p99('start → P2P ready', 'kill', 'ready'),
-    switchesRow(
-      'false switches, in all rounds',
-      rounds.flatMap((round) => round.falseSwitches),
-    ),
+    ...rows,
+    { name: 'runs that did not pass', unit: 'runs', value: doubtfulRuns, threshold: { atMost: 0 } },
   ];
 }
 
-async function measureReadable(
-  { watches, probe }: ObservedCluster,
-  { progress }: Context,
-): Promise<readonly Row[]> {
-  progress(`${STEADY_WRITES} writes without a fault`);
-  if (!(await watches.until(() => isSteady(watches.all), STEADY_LIMIT_MS)))
-    throw new Error('no steady state after the rounds');
-  const count = probe.writes.length + STEADY_WRITES;
-  probe.rotate(watches.names, watches.names);
-  const stopReading = probe.readClosely();
-  await watches.until(() => probe.writes.length >= count, STEADY_LIMIT_MS).finally(stopReading);
-  probe.pause();
-  if (!(await watches.until(() => probe.allSeen, STEADY_LIMIT_MS)))
-    throw new Error('writes are not seen everywhere, although there is no fault');
-  const times = probe.writes.slice(-STEADY_WRITES).map((write) => unseenMs(write, Date.now()));
+async function measureGossip(nodes: Nodes, context: Context): Promise<readonly Row[]> {
+  context.progress('writes without a fault');
+  const timeline = new TimelineBuilder(LATTICE.layout(NODE_COUNT).nodes, LATTICE.workloads);
+  let from = Infinity;
+  const act: LabRunOptions['act'] = async ({ lab: { history, time, signal } }) => {
+    from = history.now() + WARM_UP_MS;
+    await time.wait(WARM_UP_MS + GOSSIP_MS, signal);
+  };
+  await runSteps({ ...nodes, steps: [], rounds: 1, act, listener: (op) => timeline.add(op) }, context);
+
+  const writes = timeline
+    .build()
+    .writes.filter(({ ackedAt }) => ackedAt >= from && ackedAt < from + GOSSIP_MS);
+  const times = writes.map(({ tookMs }) => tookMs ?? Infinity);
   return [
-    timeRow('write → readable on all, p50', quantile(times, 0.5), BUDGETS_MS.gossipMedian),
-    timeRow('write → readable on all, p99', quantile(times, 0.99), BUDGETS_MS.gossip),
+    createTimeRow('write → readable on all, p50', times, 0.5, BUDGETS_MS.gossipMedian),
+    createTimeRow('write → readable on all, p99', times, 0.99, BUDGETS_MS.gossip),
   ];
 }
 
-async function measureIdle({ cluster }: ObservedCluster, { signal, progress }: Context): Promise<Row> {
-  progress(`idle for ${IDLE_MS / 1_000} s`);
-  await delay(SETTLE_MS, undefined, { signal });
-  const cpuTimes = (): Promise<readonly number[]> => Promise.all(cluster.nodes.map((node) => node.cpuMs()));
-  const startedAt = performance.now();
-  const before = await cpuTimes();
-  await delay(IDLE_MS, undefined, { signal });
-  const usedMs = Math.max(...(await cpuTimes()).map((cpuMs, i) => cpuMs - (before[i] ?? NaN)));
-  return { name: 'idle node', unit: '% of a core', value: (100 * usedMs) / (performance.now() - startedAt) };
+/** No link is cut, so every mode but P2P is a false switch. */
+async function countFalseSwitches(nodes: Nodes, seconds: number, context: Context): Promise<Row> {
+  context.progress(`a busy process beside each node for ${seconds} s`);
+  const modes = new Map<string, string>();
+  let hasBegun = false;
+  let switches = 0;
+  const listener = (op: Op): void => {
+    hasBegun ||= FAULT_EVENT.is(op) && op.value.phase === 'begun';
+    if (!OBSERVED.status.is(op)) return;
+
+    if (hasBegun && op.value.mode !== 'P2P' && modes.get(op.node) === 'P2P') switches += 1;
+    modes.set(op.node, op.value.mode);
+  };
+  const steps = [{ 'cpu-hog': 'all', hogs: 1, after: WARM_UP_MS, for: `${seconds}s` }];
+  const results = await runSteps({ ...nodes, steps, rounds: 1, listener }, context);
+  reportUnlessPassed('cores saturated', results);
+
+  const isMeasured = hasBegun && results.unproven === null;
+  const value = isMeasured ? switches : NaN;
+  return { name: 'false switches, cores saturated', unit: 'switches', value, threshold: { atMost: 0 } };
 }
 
-async function countFalseSwitches(
-  { watches, probe }: ObservedCluster,
-  seconds: number,
-  { sandbox, signal, progress }: Context,
-): Promise<Row> {
-  progress(`${BUSY_PROCESSES} busy processes for ${seconds} s`);
-  probe.rotate(watches.names, watches.names);
-  const since = Date.now();
-  const busy = Array.from({ length: BUSY_PROCESSES }, () => sandbox.adopt(spawnBusy(1_000 * seconds)));
-  await Promise.all(busy.map((child) => once(child, 'exit')));
-  signal.throwIfAborted();
-  probe.pause();
-  await watches.until(() => probe.allSeen, STEADY_LIMIT_MS);
-  const switches = watches.all.flatMap((watch) => switchesOf(watch, since));
-  for (const line of switches) console.log(`note: cores saturated: ${line}`);
-  return switchesRow('false switches, cores saturated', switches);
-}
-
-function timeRow(name: string, value: number, budgetMs?: number): Row {
-  return { name, unit: 'ms', value, ...(budgetMs !== undefined && { threshold: { atMost: budgetMs } }) };
-}
-
-function switchesRow(name: string, switches: readonly string[]): Row {
-  return { name, unit: 'switches', value: switches.length, threshold: { atMost: 0 } };
+function createTimeRow(name: string, times: readonly number[], share: number, budgetMs: number | null): Row {
+  const value = times.length === 0 ? NaN : quantile(times, share);
+  return { name, unit: 'ms', value, ...(budgetMs !== null && { threshold: { atMost: budgetMs } }) };
 }
