@@ -212,7 +212,7 @@ module.exports = {
     {
       name: 'libp2p-lives-in-one-module',
       severity: 'error',
-      from: { pathNot: ['^node/lungs/p2p/', '^(\\w+/)?test/'] },
+      from: { pathNot: ['^node/lungs/p2p/', '(^|/)test/'] },
       to: { path: 'node_modules/(@libp2p|libp2p|@chainsafe|@multiformats)/' },
     },
   ],

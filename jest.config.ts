@@ -29,7 +29,7 @@ const shared = {
 
 export default {
   projects: [createQuickProject(), createFullProject(), createSystemProject()],
-  reporters: ['default', '<rootDir>/test/support/skip-reporter.ts'],
+  reporters: ['default', '<rootDir>/chaos/test/support/skip-reporter.ts'],
   maxWorkers: 2,
   // A worker keeps the modules of every file that it ran. Its heap grows to 1 GB, and collections then stall tests.
   workerIdleMemoryLimit: '400MB',

@@ -1,5 +1,6 @@
 /** `npm run api-report`: writes or checks the reports of the lab's public API, so that every change shows in a diff. */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import assert from 'node:assert/strict';
+import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { CompilerState, Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor';
 import { Command } from 'commander';
@@ -14,6 +15,7 @@ const ENTRY_POINTS = {
 };
 const PACKAGE = path.join(ROOT, 'chaos');
 const REPORTS = path.join(PACKAGE, 'api-reports');
+const REPORT_SUFFIX = '.api.md';
 const EXPORTED_NAME =
   /(?<=^export (?:abstract )?(?:class|const|function|interface|type) )\w+|(?<=^export \{ \w+ as )\w+/gm;
 
@@ -23,10 +25,9 @@ const { check: isCheck = false } = new Command('npm run api-report --')
   .parse()
   .opts<{ check?: true }>();
 
-// The declarations import other packages, so they must lie where Node finds those.
-const cache = path.join(ROOT, 'node_modules/.cache');
-mkdirSync(cache, { recursive: true });
-const scratch = mkdtempSync(path.join(cache, 'api-report-'));
+// The declarations must lie in the package. Elsewhere, the extractor would take them for those of another package.
+const scratch = path.join(PACKAGE, 'dist');
+rmSync(scratch, { recursive: true, force: true });
 try {
   await compile('scripts/lab.tsconfig.json', scratch);
   const problems = [...extractReports(scratch), ...findNamesExportedTwice()];
@@ -44,7 +45,7 @@ function extractReports(declarations: string): readonly string[] {
     const config = createConfig(name, path.join(declarations, file), declarations);
     compilerState ??= CompilerState.create(config, { additionalEntryPoints: files });
     const { succeeded } = Extractor.invoke(config, { compilerState, localBuild: !isCheck });
-    return succeeded ? [] : [`chaos/api-reports/${name}.api.md is not current: run npm run api-report`];
+    return succeeded ? [] : [`The report of the entry point ${name} is not current: run npm run api-report`];
   });
 }
 
@@ -81,7 +82,8 @@ function createConfig(name: string, entryPoint: string, declarations: string): E
 
 function findNamesExportedTwice(): readonly string[] {
   const names = Object.keys(ENTRY_POINTS).flatMap((name) => {
-    const report = readFileSync(path.join(REPORTS, `${name}.api.md`), 'utf8');
+    const report = readFileSync(path.join(REPORTS, name + REPORT_SUFFIX), 'utf8');
+    assert.doesNotMatch(report, /from '\./, 'the report only imports a declaration that it should show');
     // A schema and its type share a name.
     return [...new Set(report.match(EXPORTED_NAME))];
   });

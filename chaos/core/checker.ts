@@ -1,6 +1,6 @@
 /**
  * A checker judges one claim from a history alone. It reads one operation at a time, so it can follow a running lab or
- * read a file of any size. Its verdict is `createUnknownFinding` when it has seen too little: a run without writes has lost nothing
+ * read a file of any size. Its verdict is `unknown` when it has seen too little: a run without writes has lost nothing
  * and proves nothing.
  */
 

@@ -1,4 +1,4 @@
-/** `npm test` of this package: runs jest on the Node that `npm install` has fetched, because the sources need Node 24. */
+/** `npm test` of this package. The sources need Node 24, so jest runs on the Node that `npm install` has fetched. */
 import { spawnSync } from 'node:child_process';
 import { createRequire } from 'node:module';
 import path from 'node:path';

@@ -30,7 +30,7 @@ export default class Environment extends TestEnvironment {
   }
 }
 
-/** Copies each run of a lab out of the temporary directory of ../../chaos/test/support/directory.ts, which ends with jest. */
+/** Copies each run of a lab out of the tests' temporary directory, which ends with jest. */
 function keepRuns(): void {
   const cwd = tmpdir();
   for (const history of globSync('**/history.jsonl', { cwd, exclude: ['**/node_modules'] })) {

@@ -66,7 +66,7 @@ const COMMANDS_MAX = 16;
 /** The engine gives out the first free address, which is the old one. A placeholder container takes it meanwhile. */
 const MOVES_MAX = 4;
 /** The exit code of a process that SIGKILL ended. */
-export const KILLED = 137;
+const KILLED = 137;
 /** The engine doubles its delay with each early exit, from 100 ms on. This covers eight in a row. */
 const RESTART = { everyMs: 50, budgetMs: 30_000 };
 

@@ -2,8 +2,8 @@
  * An operation is one line of a history: something that a client, the nemesis or an observer did or saw. Checkers read
  * operations and nothing else. They stand in the order in which they were recorded, which may differ from their times.
  *
- * The shape is the same for all workloads. Each workload declares the values of its own operations with `defineEvent` and
- * `callType`, whose guards check a value against its schema. So a history from anywhere is safe to judge.
+ * The shape is the same for all workloads. Each workload declares the values of its own operations with `defineEvent`
+ * and `defineCall`, whose guards check a value against its schema. So a history from anywhere is safe to judge.
  *
  * @see https://github.com/jepsen-io/history
  */

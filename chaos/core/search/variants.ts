@@ -54,7 +54,7 @@ export type ListedVariant<Declared, Kind> = Declared & {
   readonly kind: Kind;
 };
 
-/** Returns the variants of all kinds by their names, in the order of their ranks. A later kind replaces its namesake. */
+/** Returns all variants by their names, in the order of their ranks. Of two kinds with one name, the later counts. */
 export function listVariants<Kind extends { readonly name: string }, Declared extends Variant>(
   kinds: readonly Kind[],
   getDeclared: (kind: Kind) => Readonly<Record<string, Declared>> | undefined,
