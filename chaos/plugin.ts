@@ -37,7 +37,6 @@ export { listCheckers } from './core/run/judgement.ts';
 // Scenarios: which fault hits which nodes, and when. The nemesis plays them.
 export { Nemesis } from './core/nemesis/nemesis.ts';
 export {
-  endOf,
   type ScheduledAction,
   type Chapter,
   type Schedule,

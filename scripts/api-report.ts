@@ -1,6 +1,6 @@
 /** `npm run api-report`: writes or checks the reports of the lab's public API, so that every change shows in a diff. */
 import assert from 'node:assert/strict';
-import { readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { CompilerState, Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor';
 import { Command } from 'commander';
@@ -15,7 +15,6 @@ const ENTRY_POINTS = {
 };
 const PACKAGE = path.join(ROOT, 'chaos');
 const REPORTS = path.join(PACKAGE, 'api-reports');
-const REPORT_SUFFIX = '.api.md';
 const EXPORTED_NAME =
   /(?<=^export (?:abstract )?(?:class|const|function|interface|type) )\w+|(?<=^export \{ \w+ as )\w+/gm;
 
@@ -81,8 +80,8 @@ function createConfig(name: string, entryPoint: string, declarations: string): E
 }
 
 function findNamesExportedTwice(): readonly string[] {
-  const names = Object.keys(ENTRY_POINTS).flatMap((name) => {
-    const report = readFileSync(path.join(REPORTS, name + REPORT_SUFFIX), 'utf8');
+  const names = readdirSync(REPORTS).flatMap((file) => {
+    const report = readFileSync(path.join(REPORTS, file), 'utf8');
     assert.doesNotMatch(report, /from '\./, 'the report only imports a declaration that it should show');
     // A schema and its type share a name.
     return [...new Set(report.match(EXPORTED_NAME))];

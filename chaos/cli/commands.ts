@@ -13,7 +13,8 @@ import type {
   SweepCommand,
 } from './command-options.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
-import { explore } from '../explore/command.ts';
+import { checkVariantNames, explore } from '../explore/command.ts';
+import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
 import { performPack, performVerify } from '../pack/commands.ts';
@@ -179,7 +180,11 @@ function entriesOf({ gate, scenarios }: Target): readonly GateEntry[] {
 
 async function performExplore(command: ExploreCommand, signal: AbortSignal): Promise<number> {
   const options = { ...command, ...optionsOf(command.results, signal) };
-  if (command.target === undefined) options.target = await drafted(options);
+  if (command.target === undefined) {
+    // A slip must not cost the start of a project.
+    checkVariantNames(command.kinds, BUILT_IN_FAULTS);
+    options.target = await drafted(options);
+  }
   const { exitCode, explored } = await explore(await targetOf(options, readCheckedTarget), options);
   addToJson(explored);
   return exitCode;

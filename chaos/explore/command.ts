@@ -61,9 +61,7 @@ export async function explore(
   const { nodes, seed, signal, progress } = options;
   const { frame, checkers } = frameOf(target, options);
   const generator = new FaultGenerator(target.faults, { purpose: 'explore', peerPorts: target.peerPorts });
-  const unknownName = options.kinds?.find((name) => !generator.variantNames.includes(name));
-  if (unknownName !== undefined)
-    throw new UsageError(`--faults takes ${generator.variantNames.join(', ')}, but not ${unknownName}`);
+  checkVariantNames(options.kinds, target.faults);
 
   const parse = (steps: readonly DrawnFault[], own: number): Scenario =>
     target.parse(toScenarioFields('explored', toScript(steps, own, generator), frame), {
@@ -123,6 +121,14 @@ export async function explore(
   ];
   console.log(lines.join('\n'));
   return { exitCode: EXIT_CODES[explored.verdict], explored };
+}
+
+/** @throws UsageError if `explore` does not draw one of these variants */
+export function checkVariantNames(names: ExploreOptions['kinds'], faults: Target['faults']): void {
+  const { variantNames } = new FaultGenerator(faults, { purpose: 'explore' });
+  const unknownName = names?.find((name) => !variantNames.includes(name));
+  if (unknownName !== undefined)
+    throw new UsageError(`--faults takes ${variantNames.join(', ')}, but not ${unknownName}`);
 }
 
 /** @throws BadFileError for a variable that the target does not have */

@@ -210,7 +210,13 @@ export class Session implements Commands {
     const fixed = { target, nodes, seed, rounds: 1, durationMs: null };
     const parse = (steps: readonly UncheckedStep[]): RunOptions['scenario'] =>
       target.parse(
-        { name: 'test', hypothesis: 'A test chose the steps.', steps, claims, variables },
+        {
+          name: 'test',
+          hypothesis: 'A test chose the steps.',
+          steps,
+          ...(claims && { claims }),
+          ...(variables && { variables }),
+        },
         { file: 'Lab', nodes },
       );
     const calmed = (step: UncheckedStep): UncheckedStep =>

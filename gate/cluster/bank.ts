@@ -73,6 +73,8 @@ export class Bank {
     // Nodes that start together share one pass. Each pass sends a request to every node.
     for (const node of nodes) this.#candidates.add(node);
     this.#nextAdmission ??= this.#admitting.add(async () => {
+      // An idle queue starts this task at once, before its promise is assigned and other nodes can join the pass.
+      await Promise.resolve();
       const candidates = [...this.#candidates];
       this.#candidates.clear();
       this.#nextAdmission = null;

@@ -130,6 +130,10 @@ export class FaultGenerator {
     return this.#getVariant(kind).kind.needs === 'cut';
   }
 
+  needsReplicas({ kind }: FaultChoice): boolean {
+    return this.#getVariant(kind).needsReplicas === true;
+  }
+
   /** Whether the fault only signals a process, which needs no capability. */
   isSignal({ kind }: FaultChoice): boolean {
     return this.#getVariant(kind).kind.needs === undefined;

@@ -1,4 +1,5 @@
 import { BUILT_IN_FAULTS } from '../../faults/index.ts';
+import { isCut } from '../grudges.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { endOf, roundsOf, specsOf } from '../nemesis/schedule.ts';
 import type { Schedule } from '../nemesis/schedule.ts';
@@ -51,6 +52,40 @@ it.each([1, 2, 3])('fills the duration on %i nodes, which do not fit every fault
 
   expect(totalMs).toBeGreaterThan(0.99 * HOUR_MS);
   expect(totalMs).toBeLessThanOrEqual(HOUR_MS);
+});
+
+it('has a fault in a run that is shorter than the usual first fault', () => {
+  expect(drawSchedule(5, { durationMs: 5_000 }).steps).toMatchObject([{ at: 2_000, holdMs: 3_000 }]);
+});
+
+it('never cuts only between replicas that may not talk to each other', () => {
+  const servers = ['web-1', 'web-2', 'web-3', 'web-4'];
+  const layout = {
+    nodes: [...servers, 'db'],
+    servers,
+    services: new Map([
+      ['web', servers],
+      ['db', ['db']],
+    ]),
+    ports: [],
+  };
+  const scenario = defineScenario({
+    name: 'random',
+    says: '',
+    steps: (context) => drawRandomSteps(context, BUILT_IN_FAULTS),
+  });
+
+  const schedule = scenario.schedule({
+    layout,
+    seed: 1,
+    rounds: 1,
+    durationMs: HOUR_MS,
+    supports: () => null,
+  });
+
+  const cuts = specsOf(schedule).flatMap(({ grudges }) => grudges ?? []);
+  expect(cuts.length).toBeGreaterThan(0);
+  expect(cuts.filter((grudges) => !servers.some((web) => isCut(grudges, web, 'db')))).toEqual([]);
 });
 
 it('is unsupported on a cluster that supports no fault', () => {

@@ -3,13 +3,17 @@ import type { FaultKind } from '../fault-kind.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import { endOf } from '../nemesis/schedule.ts';
 import { fileStep, plannedOf } from '../scenario/file-step.ts';
+import type { Layout } from '../scenario/scenario.ts';
 import type { PlanContext, PlannedStep } from '../scenario/scheduled.ts';
 import { verbsOf } from '../scenario/verbs.ts';
 import { shuffled } from '../util/seeded.ts';
 import { FaultGenerator } from './generator.ts';
-import type { DrawnFault } from './generator.ts';
+import type { DrawnFault, FaultChoice } from './generator.ts';
 
 const DEFAULT_DURATION_MS = 60_000;
+const HOLD_MIN_MS = 1_000;
+/** Among fewer nodes, a bridge cuts a single link, which the nodes may never use. */
+const SHAPE_NODES_MIN = 4;
 
 /**
  * Draws one round after the other, and leaves out the faults that the cluster does not support. Without the recoveries
@@ -36,7 +40,7 @@ export function drawRandomSteps(
   };
 
   // Without the shuffling, every short run would have the same faults.
-  let choices = shuffled(generator.listChoices(context.layout), context.random);
+  let choices = shuffled(listProvableChoices(generator, context.layout, peerPorts), context.random);
   let remainingMs = context.durationMs ?? DEFAULT_DURATION_MS;
   const drawn: DrawnFault[] = [];
   const steps: PlannedStep[] = [];
@@ -44,7 +48,11 @@ export function drawRandomSteps(
     const faults = generator.drawRounds(choices, drawn, context.random);
     drawn.push(...faults);
 
-    for (const first of faults.filter(({ moment }) => moment === 'calm')) {
+    for (const fault of faults.filter(({ moment }) => moment === 'calm')) {
+      // The last fault is shortened to fit, so that a short run has a fault too.
+      const first = { ...fault, holdMs: Math.min(fault.holdMs, remainingMs - fault.at) };
+      if (first.holdMs < HOLD_MIN_MS) return steps;
+
       const overlapping = faults.filter((other) => isProvableWithin(first, other, generator));
       const planned = planIfSupported([first, ...overlapping]);
       if (planned.length === 0) {
@@ -52,13 +60,29 @@ export function drawRandomSteps(
         continue;
       }
 
-      if (endOf(first) > remainingMs) return steps;
       remainingMs -= endOf(first);
       const round = (steps.at(-1)?.round ?? 0) + 1;
       steps.push(...planned.map((step) => ({ ...step, round })));
     }
   }
   throw new ScenarioUnsupportedError('this backend supports none of the faults');
+}
+
+/**
+ * A partition is proven only if it stops the nodes' own packets. A shape such as a ring cuts only between the nodes
+ * that clients use, and stateless replicas in front of a database never talk to each other.
+ */
+function listProvableChoices(
+  generator: FaultGenerator,
+  layout: Layout,
+  peerPorts: readonly string[],
+): readonly FaultChoice[] {
+  const { nodes, servers } = layout;
+  const areShapesProvable =
+    peerPorts.length > 0 || (servers.length === nodes.length && nodes.length >= SHAPE_NODES_MIN);
+  return generator
+    .listChoices(layout)
+    .filter((choice) => areShapesProvable || !generator.needsReplicas(choice));
 }
 
 /**

@@ -22,6 +22,13 @@ describe('a failure', () => {
     expect(await shrink([16_000], hasLongStep)).toEqual({ steps: [16_000], runs: 0 });
   });
 
+  it('loses a step that became needless when another one was shortened', async () => {
+    const fails = (steps: readonly number[]): boolean =>
+      steps.includes(4) || (steps.includes(8) && steps.includes(1));
+
+    expect((await shrink([8, 1], fails, { shorten: (step) => (step === 8 ? 4 : null) })).steps).toEqual([4]);
+  });
+
   it('still fails after the shrinking, which keeps to its number of runs', async () => {
     await fc.assert(
       fc.asyncProperty(

@@ -51,7 +51,7 @@ export class FailureReproducer<Step, Attempt extends Judged> {
 
   /** Returns the failure with the fewest steps with which its checker still fails. */
   async shrink<F extends Failure<Step, Attempt>>(found: F, options: ShrinkOptions<Step> = {}): Promise<F> {
-    const { singles = [], shorten, runsMax = Infinity } = options;
+    const { singles = [], shorten = () => null, runsMax = Infinity } = options;
     let best = found;
     let runs = 0;
     const tried = new Set([JSON.stringify([]), JSON.stringify(found.steps)]);
@@ -68,16 +68,24 @@ export class FailureReproducer<Step, Attempt extends Judged> {
 
     for (const step of singles) if (await keepIfFailing([step])) return best;
 
-    const candidates = ddmin(() => best.steps);
-    let candidate = candidates.next();
-    while (candidate.done !== true) candidate = candidates.next(await keepIfFailing(candidate.value));
+    const dropSteps = async (): Promise<void> => {
+      const candidates = ddmin(() => best.steps);
+      let candidate = candidates.next();
+      while (candidate.done !== true) candidate = candidates.next(await keepIfFailing(candidate.value));
+    };
+    const shortenSteps = async (): Promise<boolean> => {
+      const before = best;
+      for (const [index, step] of before.steps.entries()) {
+        let shorter = shorten(step);
+        while (shorter !== null && (await keepIfFailing(best.steps.with(index, shorter))))
+          shorter = shorten(shorter);
+      }
+      return best !== before;
+    };
 
-    if (shorten === undefined) return best;
-    for (const [index, step] of best.steps.entries()) {
-      let shorter = shorten(step);
-      while (shorter !== null && (await keepIfFailing(best.steps.with(index, shorter))))
-        shorter = shorten(shorter);
-    }
+    // A step may become needless once another step is shorter.
+    do await dropSteps();
+    while (await shortenSteps());
     return best;
   }
 
