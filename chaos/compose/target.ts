@@ -93,7 +93,7 @@ export const TargetFile = createTargetSchema(null);
 function createTargetSchema(hasModuleAdapter: boolean | null) {
   return Fields.superRefine(
     (target, context) => {
-      for (const [place, message] of contradictionsOf(target, hasModuleAdapter))
+      for (const [place, message] of findContradictions(target, hasModuleAdapter))
         context.addIssue({ code: 'custom', path: [...place], message });
     },
     { when: ({ issues }) => issues.length === 0 },
@@ -129,6 +129,7 @@ export async function readDescription(
   const beside = (name: string): string => path.join(path.isAbsolute(name) ? '' : path.dirname(given), name);
 
   const exported = module === undefined ? null : await importUserModule(path.resolve(beside(module)));
+  // The first parse must come before the module's code runs. Only this one can check what depends on its adapter.
   if (exported !== null) parseText(source, createTargetSchema(exported.adapter !== null), given);
 
   const adapter = operations === undefined ? (exported?.adapter ?? null) : adapterOf(operations);
@@ -205,7 +206,7 @@ export function nodeNameOf(name: string, { replicas }: Service, number: number):
 
 type Problem = readonly [place: readonly (string | number)[], message: string];
 
-function* contradictionsOf(target: Fields, hasModuleAdapter: boolean | null): Generator<Problem> {
+function* findContradictions(target: Fields, hasModuleAdapter: boolean | null): Generator<Problem> {
   const { services, clients, adapter, leader, steady, setup, claims, gate } = target;
   const serving = Object.values(services).filter((service) => servesClients(service, target));
   if (serving.length === 0) yield [['clients', 'port'], `no service has a port ${clients.port}`];

@@ -15,11 +15,11 @@ it('takes its own admission for no member list, and counts as joined only once i
   const office = new NodeProcess();
   offices.push(office);
   const operatorDir = join(office.directory, 'operator');
-  const created = await runCommand(office, 'operator', 'init', '--operator', operatorDir);
+  const created = await office.runCommand('operator', 'init', '--operator', operatorDir);
   const [, operatorKey = ''] = /^AETHEL_OPERATOR_KEY=(\w+)$/m.exec(created) ?? [];
   const admit = async (admitted: StartedNode, recipient: StartedNode): Promise<void> => {
     const id = String((await talk(`${admitted.url}/api/lattice/p2p/status`)).body['peer_id']);
-    await runCommand(office, 'member', 'admit', id, '--operator', operatorDir, '--at', recipient.url);
+    await office.runCommand('member', 'admit', id, '--operator', operatorDir, '--at', recipient.url);
   };
 
   const otherPort = await freePort();
@@ -48,11 +48,3 @@ it('takes its own admission for no member list, and counts as joined only once i
   await waitFor(async () => (await writeToAll()).body['acks'] === 2);
   await waitFor(() => !isJoining());
 }, 180_000);
-
-/** @returns what the command has printed */
-async function runCommand(office: NodeProcess, ...args: readonly string[]): Promise<string> {
-  office.output = '';
-  office.start({}, args);
-  await office.ended(BUDGET_MS);
-  return office.output;
-}

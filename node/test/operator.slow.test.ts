@@ -18,7 +18,7 @@ const operatorDir = join(office.directory, 'operator');
 let urls: readonly string[] = [];
 
 beforeAll(async () => {
-  const made = await command('operator', 'init', '--operator', operatorDir);
+  const made = await office.runCommand('operator', 'init', '--operator', operatorDir);
   const [, operator = ''] = /^AETHEL_OPERATOR_KEY=(\w+)$/m.exec(made) ?? [];
   const ports = await freePorts(8);
   urls = ports.slice(0, 4).map((port) => `http://127.0.0.1:${port}`);
@@ -100,9 +100,11 @@ it('takes a revoked member back over both lungs when the operator admits it agai
 
 it('believes no other operator', async () => {
   const dir = join(office.directory, 'impostor');
-  await command('operator', 'init', '--operator', dir);
+  await office.runCommand('operator', 'init', '--operator', dir);
   const { peer_id: id } = await statusOf(urls[3] ?? '');
-  expect(await command('member', 'admit', id, '--operator', dir, '--at', urls[0] ?? '')).toContain('400');
+  expect(await office.runCommand('member', 'admit', id, '--operator', dir, '--at', urls[0] ?? '')).toContain(
+    '400',
+  );
 }, 30_000);
 
 /** When the node logged lines with these words, ms since the epoch. */
@@ -132,15 +134,7 @@ async function reachNothing(i: number): Promise<boolean> {
 
 async function member(verb: 'admit' | 'revoke', whom: readonly number[]): Promise<string> {
   const ids = await Promise.all(whom.map(async (i) => (await statusOf(urls[i] ?? '')).peer_id));
-  return command('member', verb, ...ids, '--operator', operatorDir, '--at', urls[0] ?? '');
-}
-
-/** @returns what it printed */
-async function command(...args: readonly string[]): Promise<string> {
-  office.output = '';
-  office.start({}, args);
-  await office.ended(BUDGET_MS);
-  return office.output;
+  return office.runCommand('member', verb, ...ids, '--operator', operatorDir, '--at', urls[0] ?? '');
 }
 
 async function statusOf(url: string): Promise<StatusResponse> {

@@ -14,6 +14,7 @@ import { CLUSTER_KEY } from './cluster-keys.ts';
 import { newDirectory, removeDirectory } from '../../chaos/test/support/directory.ts';
 import { talk } from './talk.ts';
 
+const COMMAND_BUDGET_MS = 60_000;
 /** The bundle that jest made (test/support/build-node.ts); the sources outside of jest. */
 const MAIN = process.env['BUILT_NODE'] ?? fileURLToPath(new URL('../../node/main.ts', import.meta.url));
 
@@ -87,6 +88,14 @@ export class NodeProcess {
     const end = child.exitCode ?? child.signalCode;
     if (end === null) throw new Error(`still running after ${budgetMs} ms:\n${this.output}`);
     return end;
+  }
+
+  /** Runs a command of `aethel` to its end. @returns what the command has printed */
+  async runCommand(...args: readonly string[]): Promise<string> {
+    this.output = '';
+    this.start({}, args);
+    await this.ended(COMMAND_BUDGET_MS);
+    return this.output;
   }
 
   /** Waits for a line of output. */

@@ -83,7 +83,7 @@ it('never cuts only between replicas that may not talk to each other', () => {
     supports: () => null,
   });
 
-  const cuts = specsOf(schedule).flatMap(({ grudges }) => grudges ?? []);
+  const cuts = specsOf(schedule).flatMap(({ grudges }) => (grudges === undefined ? [] : [grudges]));
   expect(cuts.length).toBeGreaterThan(0);
   expect(cuts.filter((grudges) => !servers.some((web) => isCut(grudges, web, 'db')))).toEqual([]);
 });

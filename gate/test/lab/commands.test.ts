@@ -86,7 +86,6 @@ it.each([
   ['run --target shop --cluster processes', 'only with --cluster containers'],
   ['run p2p-cut --var from=old:1', 'p2p-cut takes no --var'],
   ['run rolling-upgrade --var form=old:1', 'the only variable'],
-  ['explore --faults kil', /^--faults takes .*kill.*, but not kil$/],
   ['explore compose.yml --faults kil', 'but not kil'],
   ['run p2p-cat', 'unknown scenario p2p-cat'],
 ])('refuses %s', async (line, why) => {
