@@ -22,5 +22,5 @@ export {
   getClockEnvironment,
   CLOCKS_DIRECTORY,
   createFakedClock,
-  lendClocks,
+  createClockVolume,
 } from './backends/docker/clock.ts';

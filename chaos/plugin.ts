@@ -7,12 +7,13 @@
 export { main } from './cli/main.ts';
 export { LimitExceededError, NotSteadyError, ScenarioUnsupportedError, type RunContext } from './core/lab.ts';
 export type { Run } from './core/run/results.ts';
+export type { RunOptions } from './core/run/run.ts';
 export type { GateEntry, ScenarioSummarizer, ScenarioSummary, Target } from './core/target.ts';
 export { BadFileError, Duration as durationSchema } from './core/util/files.ts';
 export type { Time } from './core/util/time.ts';
 export { UsageError } from './core/util/usage-error.ts';
-export { performPack } from './pack/commands.ts';
-export { KEY_FILE } from './pack/key.ts';
+export { packEvidence } from './pack/commands.ts';
+export { SIGNING_KEY_FILE } from './pack/key.ts';
 export type { Translations } from './report/translation.ts';
 export { runAndReport } from './report/write.ts';
 export type { PluginModule } from './session/subject.ts';
@@ -27,7 +28,7 @@ export { defineEvent, defineNodeEvent } from './core/history/op.ts';
 export type { Op, InferOp } from './core/history/op.ts';
 export { findBudgetMs, type RunClaims } from './core/history/properties.ts';
 export { createOutcomeLane } from './core/lane.ts';
-export type { WorkloadClients, FaultWatch, Hold, Injection, TargetWorkload } from './core/workload.ts';
+export type { WorkloadClients, FaultWatch, FaultHold, Injection, TargetWorkload } from './core/workload.ts';
 
 // Checkers: they read a history, and say whether a claim holds.
 export { CheckerSet, createFinding, requireCoverage, createUnknownFinding } from './core/checker.ts';
@@ -43,6 +44,7 @@ export {
   type ScheduledStep,
 } from './core/nemesis/schedule.ts';
 export { readScenarioFile, toScenario } from './core/scenario/file.ts';
+export type { ScenarioSource } from './core/scenario/file.ts';
 export type { Scenario } from './core/scenario/scenario.ts';
 export {
   defineScenario,
@@ -66,7 +68,7 @@ export {
 export type { FaultSpec, NodesSpec, InferSpec } from './core/fault-spec.ts';
 export { FaultError, createEvidence } from './core/fault.ts';
 export type { EvidenceCheck, Evidence, EvidenceOptions, Fault, InjectionTimes } from './core/fault.ts';
-export { holdsGrudge, isCut, isMutual, splitNodes } from './core/grudges.ts';
+export { dropsPacketsFrom, isCut, isMutual, splitNodes } from './core/grudges.ts';
 export { BUILT_IN_FAULTS } from './faults/index.ts';
 export { kill as killFault } from './faults/kill.ts';
 export { extendFault } from './faults/parts/on-top.ts';
@@ -85,14 +87,18 @@ export type {
   FreezeMethod,
   CpuHogs,
 } from './core/cluster.ts';
-export type { LabBackend, Network, NodeClock, NodeDisk, NodeState } from './core/cluster.ts';
+export type { LabBackend, Network, NodeClock, NodeDisk, NodeState, Preparation } from './core/cluster.ts';
 export type { ProcessStatus, StateChange, StateChecksums, StopReport } from './core/cluster.ts';
 
 // Parts for any cluster of real nodes: proofs of cuts, stored state, and clean-up after a killed lab.
-export { checkMatrix, type ProbeReach } from './backends/matrix.ts';
-export { DIRECTORY_PREFIX, makeScratchDirectory, removeLabDirectory } from './backends/processes/run-file.ts';
+export { checkProbeMatrix, type ProbeReach } from './backends/matrix.ts';
+export {
+  LAB_DIRECTORY_PREFIX,
+  makeScratchDirectory,
+  removeLabDirectory,
+} from './backends/processes/run-file.ts';
 export { writeRunFile } from './backends/processes/run-file.ts';
 export { TcpProxy, type ProxyCounts } from './backends/proxy/proxy.ts';
-export type { Condition as LinkCondition } from './core/link.ts';
+export type { LinkCondition } from './core/link.ts';
 export { Reaper } from './backends/reaper.ts';
 export { changeFiles } from './backends/state.ts';

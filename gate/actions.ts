@@ -1,7 +1,7 @@
 /** The workload `actions`: what an operator or an intruder does in a scenario. Other workloads judge the effects. */
 import { z } from 'zod';
 import { getNamedNodes } from 'aethel-chaos/plugin';
-import type { ScheduledAction, Hold, ScheduledStep, TargetWorkload } from 'aethel-chaos/plugin';
+import type { ScheduledAction, FaultHold, ScheduledStep, TargetWorkload } from 'aethel-chaos/plugin';
 import { type Context, contextOf } from './context.ts';
 import { eventually } from './eventually.ts';
 import { whyNotOwn } from './faults/own-cluster.ts';
@@ -19,7 +19,12 @@ interface Action {
   whyNot?(cluster: Context['cluster']): string | null;
 
   /** Called for all nodes of the step at once. */
-  perform(context: Context, member: Member, fields: ScheduledAction['fields'], hold: Hold): Promise<void>;
+  perform(
+    context: Context,
+    member: Member,
+    fields: ScheduledAction['fields'],
+    hold: FaultHold,
+  ): Promise<void>;
 }
 
 const Mode = z.enum(['P2P', 'HTTP']);

@@ -15,8 +15,10 @@ const ENTRY_POINTS = {
 };
 const PACKAGE = path.join(ROOT, 'chaos');
 const REPORTS = path.join(PACKAGE, 'api-reports');
-const EXPORTED_NAME =
-  /(?<=^export (?:abstract )?(?:class|const|function|interface|type) )\w+|(?<=^export \{ \w+ as )\w+/gm;
+/** One declaration of a report. The extractor appends a number to a name that it has seen before. */
+const DECLARATION =
+  /^(export )?(?:abstract )?(class|const|function|interface|type) (\w+?)(?:_\d+)?\b[^]*?(?=\n\n|\nexport \{)/gm;
+const EXPORTED_ALIAS = /(?<=^export \{ \w+ as )\w+/gm;
 
 const { check: isCheck = false } = new Command('npm run api-report --')
   .description('Writes the reports of the public API of aethel-chaos to chaos/api-reports.')
@@ -29,7 +31,7 @@ const scratch = path.join(PACKAGE, 'dist');
 rmSync(scratch, { recursive: true, force: true });
 try {
   await compile('scripts/lab.tsconfig.json', scratch);
-  const problems = [...extractReports(scratch), ...findNamesExportedTwice()];
+  const problems = [...extractReports(scratch), ...findAmbiguousNames()];
   console.log(problems.join('\n') || 'The reports of the API are current.');
   if (problems.length > 0) process.exitCode = 1;
 } finally {
@@ -79,15 +81,33 @@ function createConfig(name: string, entryPoint: string, declarations: string): E
   });
 }
 
-function findNamesExportedTwice(): readonly string[] {
-  const names = readdirSync(REPORTS).flatMap((file) => {
-    const report = readFileSync(path.join(REPORTS, file), 'utf8');
-    assert.doesNotMatch(report, /from '\./, 'the report only imports a declaration that it should show');
-    // A schema and its type share a name.
-    return [...new Set(report.match(EXPORTED_NAME))];
-  });
-  console.log(`aethel-chaos exports ${names.length} names.`);
-  return names
-    .filter((name, index) => names.indexOf(name) < index)
-    .map((name) => `Two entry points export ${name}: rename one, or export it only once`);
+/** An exported name is ambiguous if two entry points export it, or if the API has another type of that name. */
+function findAmbiguousNames(): readonly string[] {
+  const reports = readdirSync(REPORTS).map((file) => readFileSync(path.join(REPORTS, file), 'utf8'));
+  for (const report of reports)
+    assert.doesNotMatch(report, /from '\./, 'a report only imports a declaration that it should show');
+
+  const exported = reports.flatMap(listExportedNames);
+  console.log(`aethel-chaos exports ${exported.length} names.`);
+
+  const types = reports
+    .flatMap((report) => [...report.matchAll(DECLARATION)])
+    .filter(([, , kind]) => kind !== 'const' && kind !== 'function');
+  const countMeanings = (name: string): number => {
+    const texts = types
+      .filter((type) => type[3] === name)
+      .map(([text]) => text.replaceAll(/^export |(?<=[a-z])_\d+\b/g, ''));
+    return new Set(texts).size;
+  };
+  return exported
+    .filter((name, index) => exported.indexOf(name) < index || countMeanings(name) > 1)
+    .map((name) => `The name ${name} has two meanings or two exports in the API: rename or remove one`);
+}
+
+/** A schema and its type share a name, which counts once. */
+function listExportedNames(report: string): readonly string[] {
+  const declared = [...report.matchAll(DECLARATION)].flatMap(([, isExported, , name = '']) =>
+    isExported ? name : [],
+  );
+  return [...new Set([...declared, ...(report.match(EXPORTED_ALIAS) ?? [])])];
 }

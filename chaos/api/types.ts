@@ -11,15 +11,15 @@ export interface Plugin<Own = never> {
 /** Some fields of a node's status. */
 export type Fields = Readonly<Record<string, string | number | boolean | null>>;
 
-type OfData = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';
-type OfBank = 'conservation' | 'linearizable-bank';
+type DataClaim = 'no-lost-writes' | 'convergence' | 'no-stale-reads' | 'monotonic-reads' | 'linearizable';
+type BankClaim = 'conservation' | 'linearizable-bank';
 
-type OfItems = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed';
-type OfTime = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
+type ItemClaim = 'no-lost-items' | 'no-duplicates' | 'graceful-stop' | 'needed';
+type TimeClaim = 'availability' | 'recovery' | 'all-processed' | 'calls-end' | 'latency' | 'latency-p99';
 
 /** `false` withdraws a claim of the target. The name of a check of your own takes the time for which it is repeated. */
 export type Claims = Readonly<
-  Partial<Record<OfData | OfBank | OfItems, boolean> & Record<OfTime, Duration | false>> & {
+  Partial<Record<DataClaim | BankClaim | ItemClaim, boolean> & Record<TimeClaim, Duration | false>> & {
     'error-rate'?: `${number}%` | false;
     [check: string]: boolean | Duration | `${number}%` | undefined;
   }

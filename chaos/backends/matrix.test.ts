@@ -1,9 +1,12 @@
-import { checkMatrix } from './matrix.ts';
+import { checkProbeMatrix } from './matrix.ts';
 
 describe('a matrix of probes', () => {
   it('holds when everything is as it should be, if only at a later look', async () => {
     let looks = 0;
-    const check = await checkMatrix(async () => [{ isAsWanted: (looks += 1) > 1, found: 'late' }], 'one');
+    const check = await checkProbeMatrix(
+      async () => [{ isAsWanted: (looks += 1) > 1, found: 'late' }],
+      'one',
+    );
     expect(check).toEqual({
       claim: 'all 1 probes found the expected result (one; attempts: 2)',
       holds: true,
@@ -11,6 +14,6 @@ describe('a matrix of probes', () => {
   });
 
   it('shows nothing where nobody was asked', async () => {
-    expect((await checkMatrix(async () => [], 'none')).holds).toBe(false);
+    expect((await checkProbeMatrix(async () => [], 'none')).holds).toBe(false);
   });
 });

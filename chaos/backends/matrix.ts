@@ -18,7 +18,7 @@ export interface Cell {
 }
 
 /** @param look runs all probes once. @param everything describes what is probed */
-export async function checkMatrix(
+export async function checkProbeMatrix(
   look: () => Promise<readonly Cell[]>,
   everything: string,
 ): Promise<EvidenceCheck> {

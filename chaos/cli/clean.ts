@@ -11,7 +11,7 @@ import { connectEngine, listLabelled, removeLabelled } from '../backends/docker/
 import { PID_SPACE, type Owner } from '../backends/pid-space.ts';
 import { BackendUnavailableError } from '../core/cluster.ts';
 import {
-  DIRECTORY_PREFIX,
+  LAB_DIRECTORY_PREFIX,
   readRunFile,
   removeLabDirectory,
   signalNode,
@@ -66,7 +66,7 @@ export async function cleanEngine(
 async function cleanProcesses(force: boolean, say: (line: string) => void): Promise<Tally> {
   let removed = 0;
   let left = 0;
-  for (const name of readdirSync(os.tmpdir()).filter((entry) => entry.startsWith(DIRECTORY_PREFIX))) {
+  for (const name of readdirSync(os.tmpdir()).filter((entry) => entry.startsWith(LAB_DIRECTORY_PREFIX))) {
     const directory = path.join(os.tmpdir(), name);
     const run = readRunFile(directory);
     if (run === null) {

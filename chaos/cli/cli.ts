@@ -10,7 +10,7 @@ import type { GateChoices } from '../core/run/gate.ts';
 import type { GateScope } from '../core/run/results.ts';
 import type { LabBackend } from '../core/cluster.ts';
 import { PROGRAM } from '../core/util/program.ts';
-import { KEY_FILE } from '../pack/key.ts';
+import { SIGNING_KEY_FILE } from '../pack/key.ts';
 
 const BUILT_IN_VARIANTS = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore' }).variantNames;
 
@@ -72,7 +72,7 @@ const OPTIONS = {
     'service',
   ]),
   resume: new Option('--resume <directory>', 'go on with that sweep, such as chaos-results/latest'),
-  key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(KEY_FILE),
+  key: new Option('--key <file>', 'Ed25519 key that signs, created on first use').default(SIGNING_KEY_FILE),
   out: new Option('--out <path>', 'where to write (pack: <run>.evidence.tar.gz; others: resilience)'),
   profile: new Option('--profile <name>', 'as for docker compose; may be repeated').argParser(appended),
   envFile: new Option('--env-file <file>', 'as for docker compose; may be repeated').argParser(appended),

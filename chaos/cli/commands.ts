@@ -17,7 +17,7 @@ import { checkVariantNames, explore } from '../explore/command.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
-import { performPack, performVerify } from '../pack/commands.ts';
+import { packEvidence, performVerify } from '../pack/commands.ts';
 import type { Gate, Results } from '../core/run/results.ts';
 import { oneLine, told, toldShrunk } from '../report/text.ts';
 import { runOf, runsOf } from '../core/run/gate.ts';
@@ -67,7 +67,7 @@ export async function perform(command: Command, signal: AbortSignal): Promise<nu
     case 'export':
       return targets.performExport(findRun(command.run, command.results), command.workload);
     case 'pack':
-      return performPack(command);
+      return packEvidence(command);
     case 'verify':
       return performVerify(command, command.target === undefined ? null : await readTarget(command.target));
     case 'list':

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { ContainerRuntimeClient } from 'testcontainers';
 import { ComposeCluster } from '../backends/docker/cluster.ts';
 import type { Replica } from '../backends/docker/cluster.ts';
-import { getClockEnvironment, CLOCKS_DIRECTORY, lendClocks } from '../backends/docker/clock.ts';
+import { getClockEnvironment, CLOCKS_DIRECTORY, createClockVolume } from '../backends/docker/clock.ts';
 import { getRunLabels } from '../backends/docker/engine.ts';
 import type { ContainerInspection } from '../backends/docker/engine.ts';
 import { localBaseImage } from '../backends/docker/image.ts';
@@ -310,7 +310,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   async #lendClocks(): Promise<void> {
     const volume = `${this.project}-clocks`;
     const victims = this.nodes.filter(({ serviceName }) => this.#victimsOf('clock').includes(serviceName));
-    if (victims.length > 0) await lendClocks(this.engine, this.runId, volume);
+    if (victims.length > 0) await createClockVolume(this.engine, this.runId, volume);
     for (const node of victims) {
       this.#clocks.set(node.name, await lacksInContainer(this.engine.container.getById(node.id)));
       if (this.lacks('clock', [node.name]) === null)

@@ -5,7 +5,7 @@
 import { NETWORK_CAPABILITIES } from '../core/cluster.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import { coversPort, getNamedNodes } from '../core/fault-spec.ts';
-import { holdsGrudge } from '../core/grudges.ts';
+import { dropsPacketsFrom } from '../core/grudges.ts';
 import { isTcp } from '../core/util/port.ts';
 import { BUILT_IN_FAULTS } from '../faults/index.ts';
 import { networkOwnerOf } from './project.ts';
@@ -78,6 +78,6 @@ function needsOwnNetwork(node: string, spec: FaultSpec, owners: Networks['owners
   if (cuts.length === 0) return names.length === 0;
   // `isolated` nodes are also cut off from an owner that the target does not list.
   const isCut = (at: string, from: string): boolean =>
-    holdsGrudge(grudges, at, from) || names.includes(at) || names.includes(from);
+    dropsPacketsFrom(grudges, at, from) || names.includes(at) || names.includes(from);
   return cuts.some((cut) => cut.includes(node) && !isCut(ownerOf(cut[0]), ownerOf(cut[1])));
 }

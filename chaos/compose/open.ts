@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { ensureFaultsImage } from '../backends/docker/image.ts';
 import { REDACTED } from '../core/util/secrets.ts';
-import type { Opened, OpenOptions, Target } from '../core/target.ts';
+import type { OpenedTarget, OpenOptions, Target } from '../core/target.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import { claimsOf } from '../core/scenario/file.ts';
 import { TargetCluster } from './cluster.ts';
@@ -58,7 +58,7 @@ function lineIn(file = ''): string {
   }
 }
 
-async function open(description: Description, options: OpenOptions): Promise<Opened> {
+async function open(description: Description, options: OpenOptions): Promise<OpenedTarget> {
   const { runId, preparation, secrets, signal, progress } = options;
   const variables = variablesOf(description, options);
   secrets.learn([description, variables], (text) => fill(text, variables));

@@ -61,7 +61,7 @@ export interface Violation {
   readonly node: string | null;
 }
 
-export interface CheckResult extends Finding {
+export interface CheckerResult extends Finding {
   readonly checker: string;
   readonly claim: string;
 }
@@ -136,7 +136,7 @@ export class CheckerSet {
   }
 
   /** One for each checker, also if it has judged several chapters. */
-  verdicts(): readonly CheckResult[] {
+  verdicts(): readonly CheckerResult[] {
     const isSimulated = this.#run?.value.backend === 'simulated';
     const able = this.#running
       .filter(({ checker }) => !isSimulated || checker.needsRealNodes !== true)
@@ -159,14 +159,14 @@ export class CheckerSet {
   }
 }
 
-function resultOf({ checker: { name, claim, promises }, checking, chapter }: Running): CheckResult {
+function resultOf({ checker: { name, claim, promises }, checking, chapter }: Running): CheckerResult {
   const finding = checking.verdict();
   const detail = chapter === undefined ? finding.detail : `${chapter}: ${finding.detail}`;
   return { checker: name, claim, ...(promises !== undefined && { promises }), ...finding, detail };
 }
 
 /** The worse of two results. Of two equal ones, both details count. */
-function together(one: CheckResult, other: CheckResult): CheckResult {
+function together(one: CheckerResult, other: CheckerResult): CheckerResult {
   if (one.verdict !== other.verdict) return one.verdict === 'fail' || other.verdict === 'pass' ? one : other;
   const violations = [...one.violations, ...other.violations].slice(0, VIOLATIONS_SHOWN);
   return { ...one, detail: `${one.detail}; ${other.detail}`, violations };

@@ -4,7 +4,7 @@ import {
   bridge,
   oneWay,
   halves,
-  holdsGrudge,
+  dropsPacketsFrom,
   isCut,
   isMutual,
   isolate,
@@ -42,7 +42,8 @@ function circleOf(nodes: readonly string[], grudges: Grudges, node: string): rea
 }
 
 function expectSymmetric(nodes: readonly string[], grudges: Grudges): void {
-  for (const [a, b] of pairsOf(nodes)) expect(holdsGrudge(grudges, a, b)).toBe(holdsGrudge(grudges, b, a));
+  for (const [a, b] of pairsOf(nodes))
+    expect(dropsPacketsFrom(grudges, a, b)).toBe(dropsPacketsFrom(grudges, b, a));
 }
 
 describe('every partition', () => {
@@ -51,7 +52,7 @@ describe('every partition', () => {
       const all = [isolate(nodes, victim), oneWay(nodes, victim), halves(nodes), bridge(nodes, victim)];
       for (const grudges of [...all, minorityThird(nodes), majoritiesRing(nodes)]) {
         expect(Object.keys(grudges).toSorted()).toEqual(nodes.toSorted());
-        for (const node of nodes) expect(holdsGrudge(grudges, node, node)).toBe(false);
+        for (const node of nodes) expect(dropsPacketsFrom(grudges, node, node)).toBe(false);
       }
     }, 4);
   });
@@ -69,7 +70,7 @@ describe('oneWay', () => {
     forEveryVictim((nodes, victim) => {
       const grudges = oneWay(nodes, victim);
       for (const [a, b] of pairsOf(nodes)) {
-        expect(holdsGrudge(grudges, a, b)).toBe(a === victim);
+        expect(dropsPacketsFrom(grudges, a, b)).toBe(a === victim);
         expect(isCut(grudges, a, b)).toBe(a === victim || b === victim);
       }
     });

@@ -63,19 +63,19 @@ export function bridge(nodes: readonly string[], between: string): Grudges {
 }
 
 /** true when `node` drops all packets from `other` */
-export function holdsGrudge(grudges: Grudges, node: string, other: string): boolean {
+export function dropsPacketsFrom(grudges: Grudges, node: string, other: string): boolean {
   return Object.hasOwn(grudges, node) && grudges[node]?.includes(other) === true;
 }
 
 /** true if at least one end receives no packet of the other */
 export function isCut(grudges: Grudges, a: string, b: string): boolean {
-  return holdsGrudge(grudges, a, b) || holdsGrudge(grudges, b, a);
+  return dropsPacketsFrom(grudges, a, b) || dropsPacketsFrom(grudges, b, a);
 }
 
 /** true if every grudge is mutual */
 export function isMutual(grudges: Grudges): boolean {
   return Object.entries(grudges).every(([node, others]) =>
-    others.every((other) => holdsGrudge(grudges, other, node)),
+    others.every((other) => dropsPacketsFrom(grudges, other, node)),
   );
 }
 

@@ -40,7 +40,7 @@ export interface Toxic {
 }
 
 /** A toxic in force. */
-export interface Condition extends Toxic {
+export interface LinkCondition extends Toxic {
   /** Called whenever it has had an effect. */
   readonly hit?: () => void;
   /** Gets each request, which waits meanwhile. It must not reject. @returns null: the request passes */
@@ -68,11 +68,11 @@ export type Action = { readonly at: Direction } & (
 );
 
 /** The names of its ends, and the role of the port. */
-export interface Link {
+export interface LinkEnds {
   readonly from: string;
   readonly to: string;
   readonly role: string;
 }
 
 /** @returns null if the fault spares this link */
-export type ConditionOf = (link: Link) => Condition | null;
+export type ConditionOf = (link: LinkEnds) => LinkCondition | null;

@@ -47,7 +47,7 @@ export interface Target extends TargetSchema, TargetTexts {
   /** Reads a scenario. @param about `file` names the source in messages. @throws BadFileError */
   parse(source: ScenarioSource, about: { readonly file: string; readonly nodes: number | null }): Scenario;
   /** Cleans up if it fails. @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
-  open(options: OpenOptions): Promise<Opened>;
+  open(options: OpenOptions): Promise<OpenedTarget>;
   /** Where it runs. Never throws: `engine` is null if none answers. @param images those that the nodes run */
   environment(backend: LabBackend, images?: readonly string[]): Promise<Environment>;
 }
@@ -101,7 +101,7 @@ export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, Required<Pic
 
 type Reports = 'signal' | 'progress' | 'died' | 'cleanedUp';
 
-export interface Opened {
+export interface OpenedTarget {
   readonly cluster: Cluster;
   /** the images that the nodes run */
   readonly images: readonly string[];

@@ -69,7 +69,7 @@ export interface Action {
   /** why this cluster cannot play it; null: it can */
   readonly whyNot: string | null;
   /** Resolves when the action is over. */
-  perform(hold: Hold): Promise<void>;
+  perform(hold: FaultHold): Promise<void>;
 }
 
 export interface Injection {
@@ -86,20 +86,20 @@ export interface Injection {
 /** Times are on the history's clock. */
 export interface FaultWatch {
   /** The fault is neither proven nor lifted before this resolves. */
-  inForce?(fault: InForce): Promise<void>;
+  inForce?(fault: FaultTimes): Promise<void>;
   healed?(at: number): Promise<void> | void;
 }
 
-interface InForce {
+interface FaultTimes {
   /** in force somewhere */
   readonly begunAt: number;
   /** in force everywhere */
   readonly completeAt: number;
-  readonly hold: Hold;
+  readonly hold: FaultHold;
 }
 
 /** Resolves when this share of a step's time has passed (default 1), and the steps within it have ended. */
-export type Hold = (share?: number) => Promise<void>;
+export type FaultHold = (share?: number) => Promise<void>;
 
 /** Runs the workloads around `act`, which injects the faults. Stops them in any case. */
 export async function runClients(

@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { TcpProxy } from '../backends/proxy/proxy.ts';
 import { NODE_FLAGS, RemoteProxy } from '../backends/proxy/remote-proxy.ts';
 import { parseSpec } from '../core/fault-kind.ts';
-import type { Condition } from '../core/link.ts';
+import type { LinkCondition } from '../core/link.ts';
 import { readScenarioFile } from '../core/scenario/file.ts';
 import { poll } from '../core/util/poll.ts';
 import { BUILT_IN_FAULTS } from './index.ts';
@@ -23,7 +23,7 @@ const HOST = '127.0.0.1';
 interface Front {
   readonly port: number;
   /** null lifts it */
-  set(condition: Condition | null): Promise<void>;
+  set(condition: LinkCondition | null): Promise<void>;
 }
 
 const cleanUps: (() => unknown)[] = [];
@@ -32,7 +32,7 @@ afterEach(() => Promise.all(cleanUps.splice(0).map((cleanUp) => cleanUp())));
 async function inThisProcess(port: number): Promise<Front> {
   const proxy = new TcpProxy(() => ({ host: HOST, port }));
   cleanUps.push(() => proxy.close());
-  const set = async (condition: Condition | null): Promise<void> => {
+  const set = async (condition: LinkCondition | null): Promise<void> => {
     for (const old of proxy.conditions) proxy.lift(old);
     if (condition !== null) proxy.impose(condition);
   };

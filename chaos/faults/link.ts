@@ -5,7 +5,7 @@ import { coversPort, nodes, ports } from '../core/fault-spec.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { FOR_EVER_MS, TEST } from '../core/link.ts';
-import type { Action, Condition, ConditionOf, Request } from '../core/link.ts';
+import type { Action, LinkCondition, ConditionOf, Request } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
@@ -195,7 +195,7 @@ export const link = linkWith();
 export function conditionsOf(spec: LinkSpec, predicates?: Predicates, seen = new Set<string>()): ConditionOf {
   const action = actionOf(spec);
   const aim = action && aimed(action, spec, predicates);
-  const decide: Condition['decide'] = async (request) => {
+  const decide: LinkCondition['decide'] = async (request) => {
     if (seen.size < WORDS_SHOWN) seen.add(/\b[a-z]{3,20}\b/i.exec(request.text)?.[0] ?? 'no word');
     return aim?.(request) ?? null;
   };
@@ -206,7 +206,7 @@ export function conditionsOf(spec: LinkSpec, predicates?: Predicates, seen = new
       : null;
 }
 
-function toxicOf(options: Options): Condition {
+function toxicOf(options: Options): LinkCondition {
   const { on, latency, jitter: jitterMs, rate, slice, reset } = options;
   return {
     only: on && directionOf(on),

@@ -33,7 +33,7 @@ export interface VerifyOptions {
 }
 
 /** Signs what the directory holds, and judges nothing. */
-export async function performPack(command: PackOptions): Promise<number> {
+export async function packEvidence(command: PackOptions): Promise<number> {
   const directory = findRun(command.run, command.results);
   const file = command.out ?? `${directory}.evidence.tar.gz`;
   const place = realPlaceOf(file);

@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { CheckResult } from '../core/checker.ts';
+import type { CheckerResult } from '../core/checker.ts';
 import { readHistory } from '../core/history/read.ts';
 import type { Properties } from '../core/history/properties.ts';
 import { Name } from '../core/util/files.ts';
@@ -26,7 +26,7 @@ import { LAB_EVENTS, FAULT_EVENT } from '../core/history/events.ts';
 export interface Judgement {
   /** as recorded */
   readonly results: Results;
-  readonly checks: readonly CheckResult[];
+  readonly checks: readonly CheckerResult[];
   /** empty: everything matches the recorded results */
   readonly differences: readonly string[];
 }
@@ -102,7 +102,7 @@ export function unjudgedIn(results: Results): readonly string[] {
 interface Again {
   /** each line that names a run */
   readonly begun: readonly InferOp<typeof LAB_EVENTS.run>['value'][];
-  readonly checks: readonly CheckResult[];
+  readonly checks: readonly CheckerResult[];
   readonly measurements: readonly object[];
   readonly calls: Results['calls'];
   readonly faults: number;
@@ -202,7 +202,7 @@ function differencesOfName({ scenario, target }: Results): readonly string[] {
   return areNames ? [] : ['its scenario or its target has an invalid name'];
 }
 
-function differencesOfChecks(written: Results['checks'], found: readonly CheckResult[]): readonly string[] {
+function differencesOfChecks(written: Results['checks'], found: readonly CheckerResult[]): readonly string[] {
   const names = [...new Set([...written, ...found].map(({ checker }) => checker))];
   return names.flatMap((name) => {
     const [before, twice] = written.filter(({ checker }) => checker === name);

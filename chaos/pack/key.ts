@@ -7,7 +7,7 @@ import type { KeyObject } from 'node:crypto';
 import { appendFileSync, existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
-export const KEY_FILE = path.join('.aethel', 'evidence-key.pem');
+export const SIGNING_KEY_FILE = path.join('.aethel', 'evidence-key.pem');
 
 /** The message says why the key cannot be used, and what to do. */
 export class KeyUnusableError extends Error {

@@ -17,7 +17,7 @@ import type { WorkloadClients } from '../core/workload.ts';
 import type { RunContext } from '../core/lab.ts';
 import { specsOf } from '../core/nemesis/schedule.ts';
 import type { Schedule } from '../core/nemesis/schedule.ts';
-import type { ActiveFault, Nemesis } from '../core/nemesis/nemesis.ts';
+import type { InjectedFault, Nemesis } from '../core/nemesis/nemesis.ts';
 import { play } from '../core/nemesis/play.ts';
 import { diagnosisLines } from '../core/run/diagnosis.ts';
 import type { SharedCluster } from '../core/run/shared-cluster.ts';
@@ -49,7 +49,7 @@ export class Session implements Commands {
   readonly #shared: SharedCluster;
   readonly #aborting = new AbortController();
   readonly #finishing = Promise.withResolvers<void>();
-  readonly #faults = new Map<number, ActiveFault>();
+  readonly #faults = new Map<number, InjectedFault>();
   #isFinishing = false;
   #sweeping: Promise<SweepResult> | null = null;
   #directory: string | null = null;

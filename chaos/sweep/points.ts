@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { FileCall } from '../core/cluster.ts';
 import { TEST } from '../core/link.ts';
-import type { Link, Request } from '../core/link.ts';
+import type { LinkEnds, Request } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 
 export const Point = z.strictObject({
@@ -17,7 +17,7 @@ export const Point = z.strictObject({
 export type Point = z.infer<typeof Point>;
 
 /** `isFresh`: it came after the lab had closed all connections. */
-export type Heard = Link & Request & { readonly isFresh: boolean };
+export type Heard = LinkEnds & Request & { readonly isFresh: boolean };
 
 /** A kind of message is named by so many words. */
 const WORDS = 3;

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import {
   listCheckers,
-  KEY_FILE,
+  SIGNING_KEY_FILE,
   Nemesis,
-  performPack,
+  packEvidence,
   runAndReport,
   defineScenario,
 } from 'aethel-chaos/plugin';
@@ -145,7 +145,7 @@ export class Sessions {
     // It has the public keys that check the receipts.
     writeFileSync(path.join(directory, 'genesis.json'), genesis);
     const pack = `${directory}.evidence.tar.gz`;
-    await performPack({ run: directory, results: home, key: path.join(home, KEY_FILE), out: pack });
+    await packEvidence({ run: directory, results: home, key: path.join(home, SIGNING_KEY_FILE), out: pack });
     return (this.last = { results, pack });
   }
 }

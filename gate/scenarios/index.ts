@@ -1,7 +1,7 @@
 /** Every scenario there is, by name, in the order in which `chaos list` prints them. */
 import { fileURLToPath } from 'node:url';
 import { BadFileError, NODES_MAX, readScenarioFile, toScenario } from 'aethel-chaos/plugin';
-import type { GateEntry, Scenario, Target } from 'aethel-chaos/plugin';
+import type { GateEntry, Scenario, ScenarioSource } from 'aethel-chaos/plugin';
 import { busyMachine } from './busy-machine.ts';
 import { ALL_PAIRS, pairsSample } from '../pairs/scenarios.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
@@ -78,7 +78,7 @@ export const SCENARIOS: ReadonlyMap<string, Scenario> = new Map(
 export function readOwnScenario(
   file: string,
   nodes: number | null = NODES_MAX,
-  source?: Parameters<Target['parse']>[0],
+  source?: ScenarioSource,
 ): Scenario {
   const scenario = toScenario(readScenarioFile(file, LATTICE_SCHEMA, nodes, source));
   const namesake = SCENARIOS.get(scenario.name);

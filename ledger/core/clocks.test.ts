@@ -1,5 +1,5 @@
 /** One process or one witness has a wrong clock. */
-import { keyOf, World } from '../../test/support/ledger-world.ts';
+import { keyOf, World } from '../test/support/ledger-world.ts';
 
 const [NORTH, NORTH_2] = [0, 1];
 const YEAR_MS = 365 * 86_400_000;

@@ -1,6 +1,6 @@
 /** Witnesses that lose records. The world fails an assertion if a site has two final entries of one sequence. */
 import { oneOf } from '../../chaos/core/util/seeded.ts';
-import { keyOf, World } from '../../test/support/ledger-world.ts';
+import { keyOf, World } from '../test/support/ledger-world.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import { BLANK_REGISTER, Proposer, type Reading } from './proposer.ts';
 

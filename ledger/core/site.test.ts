@@ -1,5 +1,5 @@
 import { oneOf } from '../../chaos/core/util/seeded.ts';
-import { keyOf, replayed, World } from '../../test/support/ledger-world.ts';
+import { keyOf, replayed, World } from '../test/support/ledger-world.ts';
 import { integerFromEnv, volume } from '../../chaos/test/support/volume.ts';
 import { accountsOf, computeAgeMs } from './balances.ts';
 import type { Book } from './book.ts';

@@ -5,7 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { extract } from 'tar';
 import { fixture, frozen } from '../../test/formats/fixtures.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { readBackup } from '../../test/support/backup.ts';
+import { readBackup } from '../test/support/backup.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { keptForm } from '../protocol/state/kept-record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';

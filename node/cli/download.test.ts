@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { Readable, Writable } from 'node:stream';
-import { BACKED_UP, readBackup, testBackup } from '../../test/support/backup.ts';
+import { BACKED_UP, readBackup, testBackup } from '../test/support/backup.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { BackupDraft } from '../backup/draft.ts';
 import { EXIT } from '../errors.ts';

@@ -4,8 +4,8 @@ import { apiServer, appFor, type ApiOptions } from '../../test/support/api-serve
 import { useClosables } from '../../test/support/closables.ts';
 import { NodeStoppingError, StorageFailedError } from '../errors.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
-import { call, eventually } from '../../test/support/http-client.ts';
-import type { Answer, CallOptions } from '../../test/support/http-client.ts';
+import { call, eventually } from '../test/support/http-client.ts';
+import type { Answer, CallOptions } from '../test/support/http-client.ts';
 import type { AckDemand, WriteOutcome } from '../protocol/inputs-effects.ts';
 import {
   AbsentProblem,

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { CODE_POINT } from '../../sim/code-point.ts';
 import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
-import { call } from '../../test/support/http-client.ts';
+import { call } from '../test/support/http-client.ts';
 import { isExactNumber } from './request/json-scan.ts';
 import { CALLS } from './openapi/calls.ts';
 import { statusesOf } from './openapi/document.ts';

@@ -4,8 +4,8 @@
  */
 import { apiServer } from '../../test/support/api-server.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
-import { call } from '../../test/support/http-client.ts';
-import type { Answer } from '../../test/support/http-client.ts';
+import { call } from '../test/support/http-client.ts';
+import type { Answer } from '../test/support/http-client.ts';
 import {
   BatchResponse,
   EntriesResponse,

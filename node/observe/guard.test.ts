@@ -1,5 +1,5 @@
 /** An error in a metric or in a log call never reaches the caller, where it would end the process. */
-import { FakeDestination } from '../../test/support/fake-destination.ts';
+import { FakeDestination } from '../test/support/fake-destination.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';
 import type { LogFields, Logger } from '../ports.ts';
 import { ConditionWatch } from './condition-watch.ts';

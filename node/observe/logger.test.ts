@@ -2,8 +2,8 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createLogger } from './logger.ts';
 import type { LoggerOptions, NodeLogger } from './logger.ts';
-import { FakeDestination } from '../../test/support/fake-destination.ts';
-import { eventually } from '../../test/support/http-client.ts';
+import { FakeDestination } from '../test/support/fake-destination.ts';
+import { eventually } from '../test/support/http-client.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 

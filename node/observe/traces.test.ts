@@ -4,7 +4,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { json } from 'node:stream/consumers';
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { eventually } from '../../test/support/http-client.ts';
+import { eventually } from '../test/support/http-client.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import type { WriteAnswer } from '../ports.ts';
 import { Traces } from './traces.ts';

@@ -1,5 +1,5 @@
 /** Backups of a real core and driver, with limits so small that a few hundred keys reach them. */
-import { readBackup } from '../../test/support/backup.ts';
+import { readBackup } from '../test/support/backup.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import type { Clock } from '../ports.ts';
 import { Core } from '../protocol/core.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { HandClock } from '../../test/support/hand-clock.ts';
-import { MemoryStorage, newMemoryDisk } from '../../test/support/memory-storage.ts';
+import { MemoryStorage, newMemoryDisk } from '../test/support/memory-storage.ts';
 import type { Clock, BatchWriter, RecordBatch, Lung, LungEffect, Storage } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';

@@ -1,4 +1,4 @@
-import { MemoryStorage } from '../../test/support/memory-storage.ts';
+import { MemoryStorage } from '../test/support/memory-storage.ts';
 import type { Clock } from '../ports.ts';
 import { Core } from '../protocol/core.ts';
 import { CORE_DEFAULTS } from '../protocol/defaults.ts';

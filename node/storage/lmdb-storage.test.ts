@@ -17,8 +17,8 @@ import {
 import { needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';
 import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
-const WITHOUT_ROOM = fileURLToPath(new URL('../../test/support/storage-full.ts', import.meta.url));
-const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
+const WITHOUT_ROOM = fileURLToPath(new URL('../test/support/storage-full.ts', import.meta.url));
+const WRITER = fileURLToPath(new URL('../test/support/storage-writer.ts', import.meta.url));
 const KILLS = volume(2, 20);
 /** Flipped bits, each in a file of its own. */
 const FLIPS = volume(10, 120);

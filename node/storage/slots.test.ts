@@ -7,11 +7,11 @@ import { acquireSlot, type Slot } from './slots.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { FULL_VOLUME } from '../../chaos/test/support/volume.ts';
 import { StorageFailedError } from '../errors.ts';
-import { BYTE_RANGE_LOCKS } from '../../test/support/byte-range-locks.ts';
+import { BYTE_RANGE_LOCKS } from '../test/support/byte-range-locks.ts';
 import { needs, SIGNALS } from '../../chaos/test/support/requirements.ts';
 import { expectFileMode } from '../../chaos/test/support/file-mode.ts';
 
-const TAKER = fileURLToPath(new URL('../../test/support/slot-taker.ts', import.meta.url));
+const TAKER = fileURLToPath(new URL('../test/support/slot-taker.ts', import.meta.url));
 
 describe('slots', () => {
   let parent: string;

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { logOf, testEntries } from '../../test/support/commit-log.ts';
-import { damageLogPage } from '../../test/support/damage-log.ts';
-import { damageValue } from '../../test/support/damage-value.ts';
+import { damageLogPage } from '../test/support/damage-log.ts';
+import { damageValue } from '../test/support/damage-value.ts';
 import { useDirectory } from '../../chaos/test/support/directory.ts';
 import { itInFull } from '../../chaos/test/support/volume.ts';
 import type { LogFields, StoreBatch } from '../ports.ts';

@@ -7,7 +7,7 @@ import type { IncomingMessage } from 'node:http';
 import { get } from 'node:https';
 import { join } from 'node:path';
 import { useClosables } from '../../test/support/closables.ts';
-import { expectDegraded, untilMended } from '../../test/support/degraded.ts';
+import { expectDegraded, untilMended } from './support/degraded.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { freePort, NodeProcess } from '../../test/support/node-process.ts';
 import { throwAwayCa } from '../../chaos/test/support/throw-away-ca.ts';

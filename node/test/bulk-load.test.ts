@@ -2,7 +2,7 @@
 import { Agent } from 'node:http';
 import axios from 'axios';
 import { useClosables } from '../../test/support/closables.ts';
-import { AS_IN_THE_CONTAINER, MEMORY_MIB_MAX, peakMibDuring } from '../../test/support/memory.ts';
+import { AS_IN_THE_CONTAINER, MEMORY_MIB_MAX, peakMibDuring } from './support/memory.ts';
 import { startedNode, type NodeProcess } from '../../test/support/node-process.ts';
 import { talk } from '../../test/support/talk.ts';
 import { itInFull } from '../../chaos/test/support/volume.ts';

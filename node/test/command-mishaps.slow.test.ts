@@ -7,11 +7,11 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { EXIT } from '../../node/errors.ts';
-import { testBackup } from '../../test/support/backup.ts';
-import { AFTER_OUTPUT_CLOSES, closeOutput } from '../../test/support/closed-output.ts';
+import { testBackup } from './support/backup.ts';
+import { AFTER_OUTPUT_CLOSES, closeOutput } from './support/closed-output.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { environment, freePort } from '../../test/support/node-process.ts';
-import { BYTE_RANGE_LOCKS } from '../../test/support/byte-range-locks.ts';
+import { BYTE_RANGE_LOCKS } from './support/byte-range-locks.ts';
 import { needs, POSIX_SHELL, SIGNALS } from '../../chaos/test/support/requirements.ts';
 
 const MORE_THAN_A_PIPE_HOLDS = ' '.repeat(1_000_000);

@@ -27,7 +27,7 @@ needs(SIGNALS).it.each<[string, (url: string, node: NodeProcess) => unknown]>([
     nodes.push(node);
     const port = await freePort();
     const [url, env, sound] = [`http://127.0.0.1:${port}`, environment(port, {}), node.program];
-    node.program = fileURLToPath(new URL('../../test/support/throwing-node.ts', import.meta.url));
+    node.program = fileURLToPath(new URL('./support/throwing-node.ts', import.meta.url));
     node.start(env);
     await node.says('LATTICE READY', BUDGET_MS);
     expect((await talk(keyUrl(url, 'before'), 'PUT', { value: 1 })).status).toBe(201);

@@ -5,7 +5,7 @@ import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import { StateResponse } from '../../node/http/schemas.ts';
 import { useClosables } from '../../test/support/closables.ts';
-import { damageValue } from '../../test/support/damage-value.ts';
+import { damageValue } from './support/damage-value.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk, type Answer } from '../../test/support/talk.ts';
 import { volume } from '../../chaos/test/support/volume.ts';

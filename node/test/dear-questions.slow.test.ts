@@ -15,7 +15,7 @@ import { HttpMember } from '../../test/support/http-member.ts';
 import { talk } from '../../test/support/talk.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 
-const METERED = fileURLToPath(new URL('../../test/support/metered-node.ts', import.meta.url));
+const METERED = fileURLToPath(new URL('./support/metered-node.ts', import.meta.url));
 const { BUILT_NODE } = process.env;
 const RECORDS = 10_000;
 const AT_ONCE = 16;

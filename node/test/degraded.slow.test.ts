@@ -3,7 +3,7 @@ import { X509Certificate } from 'node:crypto';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { useClosables } from '../../test/support/closables.ts';
-import { expectDegraded, untilMended } from '../../test/support/degraded.ts';
+import { expectDegraded, untilMended } from './support/degraded.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../../test/support/node-process.ts';
 import { keyUrl, metricOf, talk } from '../../test/support/talk.ts';

@@ -6,7 +6,7 @@ import { readableIn } from '../../gate/lungs/capture.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
-import { hasTcpdump, Tcpdump, WireTap } from '../../test/support/wire-tap.ts';
+import { hasTcpdump, Tcpdump, WireTap } from './support/wire-tap.ts';
 import { LOOPBACK_RANGE, needs } from '../../chaos/test/support/requirements.ts';
 
 const WRITES = volume(60, 600);

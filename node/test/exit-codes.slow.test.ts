@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { resolve } from 'node:path';
 import { useClosables } from '../../test/support/closables.ts';
-import { AFTER_OUTPUT_CLOSES, closeOutput } from '../../test/support/closed-output.ts';
+import { AFTER_OUTPUT_CLOSES, closeOutput } from './support/closed-output.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startedNode, type NodeProcess } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

@@ -1,7 +1,7 @@
 /** Three nodes that were filled at the same time, so that each lacks records of the others. */
 import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { useClosables } from '../../test/support/closables.ts';
-import { expectDegraded } from '../../test/support/degraded.ts';
+import { expectDegraded } from './support/degraded.ts';
 import { startedNode, until, NodeProcess, type StartedNode } from '../../test/support/node-process.ts';
 import { keyUrl, metricOf, talk } from '../../test/support/talk.ts';
 

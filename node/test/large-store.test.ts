@@ -5,7 +5,7 @@ import { keptForm } from '../../node/protocol/state/kept-record.ts';
 import { loadOrCreateIdentity } from '../../node/storage/identity.ts';
 import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
 import { useClosables } from '../../test/support/closables.ts';
-import { AS_IN_THE_CONTAINER, mibDuring, peakMibDuring } from '../../test/support/memory.ts';
+import { AS_IN_THE_CONTAINER, mibDuring, peakMibDuring } from './support/memory.ts';
 import { environment, freePort, NodeProcess, startedNode } from '../../test/support/node-process.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

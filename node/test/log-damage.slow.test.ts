@@ -5,8 +5,8 @@ import { LogResponse } from '../../node/http/schemas.ts';
 import { readCheckpoint } from '../../node/protocol/state/log/checkpoint.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 import { useClosables } from '../../test/support/closables.ts';
-import { damageLogPage } from '../../test/support/damage-log.ts';
-import { damageValue } from '../../test/support/damage-value.ts';
+import { damageLogPage } from './support/damage-log.ts';
+import { damageValue } from './support/damage-value.ts';
 import { startedNode, until, type NodeProcess } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 

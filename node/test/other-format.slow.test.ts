@@ -8,7 +8,7 @@ import { FORMAT_KEY, openDatabase } from '../../node/storage/lmdb-environment.ts
 import { useClosables } from '../../test/support/closables.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { environment, freePort, NodeProcess, startedNode } from '../../test/support/node-process.ts';
-import { BYTE_RANGE_LOCKS } from '../../test/support/byte-range-locks.ts';
+import { BYTE_RANGE_LOCKS } from './support/byte-range-locks.ts';
 import { needs } from '../../chaos/test/support/requirements.ts';
 
 const BUDGET_MS = 60_000;

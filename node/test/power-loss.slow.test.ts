@@ -15,7 +15,7 @@ import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import { needs, STRACE } from '../../chaos/test/support/requirements.ts';
 
-const WRITER = fileURLToPath(new URL('../../test/support/storage-writer.ts', import.meta.url));
+const WRITER = fileURLToPath(new URL('./support/storage-writer.ts', import.meta.url));
 const SECTOR = 512;
 /** The store is opened about four times for each, and each time a child process reads it. */
 const PROMISES = volume(12, 60);

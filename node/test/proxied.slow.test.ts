@@ -4,7 +4,7 @@
  */
 import { LatticeClient } from '../../gate/cluster/client.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
-import { ReverseProxy, type Habits } from '../../test/support/reverse-proxy.ts';
+import { ReverseProxy, type Habits } from './support/reverse-proxy.ts';
 
 const LIMIT = 65_536;
 const LARGE = 'x'.repeat(60_000);

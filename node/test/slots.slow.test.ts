@@ -5,7 +5,7 @@ import { useClosables } from '../../test/support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { BYTE_RANGE_LOCKS } from '../../test/support/byte-range-locks.ts';
+import { BYTE_RANGE_LOCKS } from './support/byte-range-locks.ts';
 import { needs } from '../../chaos/test/support/requirements.ts';
 
 const BUDGET_MS = 30_000;

@@ -10,7 +10,7 @@ import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { LINUX, needs } from '../../chaos/test/support/requirements.ts';
 
 const BUDGET_MS = 30_000;
-const PLAIN = new URL('../../test/support/plain-file-system.ts', import.meta.url).href;
+const PLAIN = new URL('./support/plain-file-system.ts', import.meta.url).href;
 /** No hard links. */
 const AS_FAT = { NODE_OPTIONS: `--import=${PLAIN}` };
 

@@ -4,11 +4,11 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { useClosables } from '../../test/support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
-import type { Orders } from '../../test/support/stopping-writers.ts';
+import type { Orders } from './support/stopping-writers.ts';
 import { talk } from '../../test/support/talk.ts';
 
 const BUDGET_MS = 30_000;
-const WRITERS = fileURLToPath(new URL('../../test/support/stopping-writers.ts', import.meta.url));
+const WRITERS = fileURLToPath(new URL('./support/stopping-writers.ts', import.meta.url));
 
 const running = useClosables<NodeProcess>();
 

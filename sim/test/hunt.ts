@@ -2,7 +2,7 @@
  * Runs the swarm's seeds until one fails, and prints what failed as one line of JSON; null when all passed. Started by
  * mutants.test.ts, with a mutant planted or without.
  *
- *     node [--import ./test/mutants/plant.ts] sim/test/hunt.ts <from> <seeds>
+ *     node [--import ./sim/test/plant.ts] sim/test/hunt.ts <from> <seeds>
  */
 import { draw } from '../../sim/draw.ts';
 import { run } from '../../sim/run.ts';

@@ -2,7 +2,7 @@
  * Plants one mutant: given with `--import`, it changes one statement of the node as its module is loaded. What is on
  * disk stays as it is, so nothing needs to be put back, and several mutants can run at a time.
  *
- *     AETHEL_MUTANT=<name> node --import ./test/mutants/plant.ts <program>
+ *     AETHEL_MUTANT=<name> node --import ./sim/test/plant.ts <program>
  */
 import assert from 'node:assert/strict';
 import { editOnLoad } from '../../gate/byzantine/edits.ts';

@@ -12,7 +12,7 @@ export const CLOCKS_DIRECTORY = '/lab';
 const CLOCK_LIBRARY = `${CLOCKS_DIRECTORY}/libfaketimeMT.so.1`;
 
 /** Throws BackendUnavailableError where the image does not have the library. */
-export async function lendClocks(
+export async function createClockVolume(
   engine: ContainerRuntimeClient,
   runId: string,
   volume: string,

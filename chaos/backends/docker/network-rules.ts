@@ -7,7 +7,7 @@
 import type { Endpoint } from '../../core/cluster.ts';
 import { FaultError } from '../../core/fault.ts';
 import type { EvidenceCheck, InjectionTimes } from '../../core/fault.ts';
-import { checkMatrix, type Cell } from '../matrix.ts';
+import { checkProbeMatrix, type Cell } from '../matrix.ts';
 import type { ProbeReach } from '../matrix.ts';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
@@ -254,7 +254,7 @@ export class NetworkRules {
    */
   async matrix(): Promise<EvidenceCheck | null> {
     let cells: readonly Cell[] = [];
-    const check = await checkMatrix(
+    const check = await checkProbeMatrix(
       async () => (cells = await this.#cells()),
       'every ordered pair, every port',
     );

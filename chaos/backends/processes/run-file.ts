@@ -16,7 +16,7 @@ import path from 'node:path';
 import { PID_SPACE, type Owner } from '../pid-space.ts';
 
 /** In every lab directory's name. */
-export const DIRECTORY_PREFIX = 'aethel-lab-';
+export const LAB_DIRECTORY_PREFIX = 'aethel-lab-';
 const RUN_FILE = 'run.json';
 
 /** Records the process ids of this run, so that `chaos clean` finds them if the run is killed. */
@@ -34,7 +34,7 @@ export function writeRunFile(directory: string, nodes: readonly number[]): void 
 
 /** A temporary directory. If the lab dies, `chaos clean` removes it. @param what becomes part of its name */
 export function makeScratchDirectory(what: string): string {
-  const directory = mkdtempSync(path.join(os.tmpdir(), `${DIRECTORY_PREFIX}${what}-`));
+  const directory = mkdtempSync(path.join(os.tmpdir(), `${LAB_DIRECTORY_PREFIX}${what}-`));
   writeRunFile(directory, []);
   return directory;
 }

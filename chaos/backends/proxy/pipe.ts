@@ -4,11 +4,11 @@
  */
 import { STATUS_CODES } from 'node:http';
 import type net from 'node:net';
-import type { Action, Condition, Direction, Silence } from '../../core/link.ts';
+import type { Action, LinkCondition, Direction, Silence } from '../../core/link.ts';
 
 export interface PipeModules {
   /** those in force; call `wake` after a change */
-  readonly conditions: ReadonlySet<Condition>;
+  readonly conditions: ReadonlySet<LinkCondition>;
   dial(): net.Socket;
   /** a silence has held back this many bytes */
   kept(bytes: number): void;
@@ -41,7 +41,7 @@ interface Lane {
   readonly queue: { readonly said: Said; readonly at: number }[];
   heldBytes: number;
   /** bytes that have passed under each condition with `closeAfter` */
-  readonly passed: WeakMap<Condition, number>;
+  readonly passed: WeakMap<LinkCondition, number>;
   /** ends the current wait */
   wake: () => void;
 }
@@ -54,7 +54,7 @@ export class Pipe {
   readonly #toDialler = laneTo('toDialler');
   #silence: Silence | null = null;
   /** decided, but not done yet */
-  readonly #due = new Map<Condition, Action>();
+  readonly #due = new Map<LinkCondition, Action>();
   #requests = 0;
   /** nothing passes any more */
   #isOver = false;
@@ -149,7 +149,7 @@ export class Pipe {
   async #pump(lane: Lane): Promise<void> {
     for (let next = lane.queue[0]; next !== undefined; next = lane.queue[0]) {
       const [{ said, at }, jitter] = [next, 2 * Math.random() - 1];
-      const counted = new Set<Condition>();
+      const counted = new Set<LinkCondition>();
       const due = (): number => {
         const delaying = this.#conditionsOf(lane).filter((one) => delayOf(one, said, 0) > 0);
         for (const one of delaying) if (!counted.has(one) && counted.add(one)) one.hit?.();
@@ -189,7 +189,7 @@ export class Pipe {
   }
 
   /** The request waits for the decision, unless the condition is lifted meanwhile. */
-  async #decide(condition: Condition, chunk: Buffer, index: number): Promise<void> {
+  async #decide(condition: LinkCondition, chunk: Buffer, index: number): Promise<void> {
     if (condition.decide === undefined || this.#due.has(condition) || this.#isOver) return;
     let isOpen = true;
     const request = { text: chunk.toString('utf8', 0, REQUEST_BYTES_MAX), bytes: chunk.length, index };
@@ -205,13 +205,13 @@ export class Pipe {
 
   /** @param due as in `#until`. A fault that comes in the middle of the chunk holds its rest */
   async #send(lane: Lane, chunk: Buffer, due: () => number): Promise<void> {
-    const left = (one: Condition): number => (one.closeAfter ?? Infinity) - (lane.passed.get(one) ?? 0);
+    const left = (one: LinkCondition): number => (one.closeAfter ?? Infinity) - (lane.passed.get(one) ?? 0);
     for (let from = 0; from < chunk.length && !this.#isOver;) {
       const sizes = this.#conditionsOf(lane).map((one) =>
         Math.min(one.slice ?? Infinity, Math.ceil((one.rate ?? Infinity) / RATE_STEPS), left(one)),
       );
       const [piece, now] = [chunk.subarray(from, from + Math.min(chunk.length, ...sizes)), performance.now()];
-      const pauseOf = ({ rate = Infinity, slice = Infinity }: Condition): number =>
+      const pauseOf = ({ rate = Infinity, slice = Infinity }: LinkCondition): number =>
         (1_000 * piece.length) / rate + (slice < chunk.length ? SLICE_GAP_MS : 0);
       await this.#until(lane, () =>
         Math.max(due(), now + Math.max(0, ...this.#conditionsOf(lane).map(pauseOf))),
@@ -240,7 +240,7 @@ export class Pipe {
     }
   }
 
-  #conditionsOf({ direction }: Lane): readonly Condition[] {
+  #conditionsOf({ direction }: Lane): readonly LinkCondition[] {
     return [...this.#modules.conditions].filter(({ only = direction }) => only === direction);
   }
 
@@ -279,7 +279,7 @@ function laneTo(direction: Direction): Lane {
 
 /** @param jitter from -1 to 1 */
 function delayOf(
-  { latencyMs = 0, jitterMs = 0, slowCloseMs = 0 }: Condition,
+  { latencyMs = 0, jitterMs = 0, slowCloseMs = 0 }: LinkCondition,
   said: Said,
   jitter: number,
 ): number {

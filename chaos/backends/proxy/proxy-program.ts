@@ -6,7 +6,7 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { createInterface } from 'node:readline';
-import type { Action, Condition, Request, Toxic } from '../../core/link.ts';
+import type { Action, LinkCondition, Request, Toxic } from '../../core/link.ts';
 import { TcpProxy } from './proxy.ts';
 
 /** A condition for the connections from some addresses to one port. */
@@ -39,7 +39,7 @@ export type Report =
 interface Listener {
   readonly server: net.Server;
   /** by the client's address; its conditions by the id of their rule */
-  readonly links: Map<string, { readonly proxy: TcpProxy; readonly imposed: Map<string, Condition> }>;
+  readonly links: Map<string, { readonly proxy: TcpProxy; readonly imposed: Map<string, LinkCondition> }>;
 }
 
 /** by the node's port */
@@ -91,7 +91,7 @@ function linkOf(links: Listener['links'], port: number, source: string): TcpProx
       port,
       localAddress: source.replace(/^\d+\.\d+/, (prefix) => now.masks[prefix] ?? '127.0'),
     })),
-    imposed: new Map<string, Condition>(),
+    imposed: new Map<string, LinkCondition>(),
   };
   links.set(source, { proxy, imposed });
   const wanted = now.rules.filter((rule) => rule.port === port && rule.sources.includes(source));
@@ -105,7 +105,7 @@ function linkOf(links: Listener['links'], port: number, source: string): TcpProx
   return proxy;
 }
 
-function conditionOf({ id, toxic, asks: isAsking }: Rule): Condition {
+function conditionOf({ id, toxic, asks: isAsking }: Rule): LinkCondition {
   const decide = (request: Request): Promise<Action | null> =>
     new Promise((resolve) => {
       asked.set((asks += 1), resolve);

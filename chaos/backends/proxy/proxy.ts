@@ -10,7 +10,7 @@
  */
 import net from 'node:net';
 import { once } from 'node:events';
-import type { Condition, Direction, Silence } from '../../core/link.ts';
+import type { LinkCondition, Direction, Silence } from '../../core/link.ts';
 import { Pipe } from './pipe.ts';
 
 /** What happened because of conditions, since the link was made. */
@@ -30,7 +30,7 @@ export class TcpProxy {
     this.accept(socket),
   );
   readonly #pipes = new Set<Pipe>();
-  readonly #conditions = new Set<Condition>();
+  readonly #conditions = new Set<LinkCondition>();
   /** when the link went silent in one or both directions; null: it is not silent */
   #silentAt: number | null = null;
   #counts = { chunks: 0, bytes: 0, dials: 0, resets: 0 };
@@ -67,7 +67,7 @@ export class TcpProxy {
     return { ...this.#counts };
   }
 
-  get conditions(): readonly Condition[] {
+  get conditions(): readonly LinkCondition[] {
     return [...this.#conditions];
   }
 
@@ -81,13 +81,13 @@ export class TcpProxy {
     };
   }
 
-  impose(condition: Condition): void {
+  impose(condition: LinkCondition): void {
     if (condition.fresh === true) for (const pipe of this.#pipes) pipe.destroy();
     this.#conditions.add(condition);
     this.#apply();
   }
 
-  lift(condition: Condition): void {
+  lift(condition: LinkCondition): void {
     if (this.#conditions.delete(condition)) this.#apply();
   }
 
@@ -159,7 +159,7 @@ export class TcpProxy {
   }
 }
 
-function silenceOf(conditions: Iterable<Condition>): Silence | null {
+function silenceOf(conditions: Iterable<LinkCondition>): Silence | null {
   const silences = new Set([...conditions].flatMap(({ silence }) => silence ?? []));
   const [one = null] = silences;
   return silences.size > 1 ? 'both' : one;

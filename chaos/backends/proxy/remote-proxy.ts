@@ -3,12 +3,12 @@ import { readFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { FaultError } from '../../core/fault.ts';
-import type { Condition } from '../../core/link.ts';
+import type { LinkCondition } from '../../core/link.ts';
 import { jsonOrText } from '../../core/util/json.ts';
 import type { Order, Report, Rule } from './proxy-program.ts';
 
 export interface Route extends Omit<Rule, 'toxic' | 'asks'> {
-  readonly condition: Condition;
+  readonly condition: LinkCondition;
 }
 
 /** The program's files by name, its main one first. */
@@ -71,7 +71,7 @@ export class RemoteProxy {
     else applied?.reject(new FaultError(`the proxy: ${report.error}`));
   }
 
-  #conditionOf(id: string): Condition | undefined {
+  #conditionOf(id: string): LinkCondition | undefined {
     return [...this.#routes.values()].flat().find((route) => route.id === id)?.condition;
   }
 

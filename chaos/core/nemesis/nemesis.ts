@@ -15,7 +15,7 @@ import { LimitExceededError, ScenarioUnsupportedError } from '../lab.ts';
 import type { RunContext } from '../lab.ts';
 import { errorMessage } from '../util/error-message.ts';
 import { poll } from '../util/poll.ts';
-import type { Action, WorkloadClients, Hold } from '../workload.ts';
+import type { Action, WorkloadClients, FaultHold } from '../workload.ts';
 import { withLeader } from './schedule.ts';
 import type { ScheduledAction, ScheduledFault, ScheduledStep } from './schedule.ts';
 import type { InferOp } from '../history/op.ts';
@@ -42,12 +42,12 @@ export interface NemesisOptions {
 export interface Plan {
   /** Resolves when the step may begin. */
   begins(): Promise<void>;
-  hold(begunAt: number): Hold;
+  hold(begunAt: number): FaultHold;
   /** see `Injection` */
   readonly isAlone: boolean;
 }
 
-export interface ActiveFault {
+export interface InjectedFault {
   /** with the real leader in place of the planned one */
   readonly step: ScheduledFault;
   /** how the backend does it */
@@ -57,10 +57,10 @@ export interface ActiveFault {
   /** What shows that it is in force now. Records nothing. */
   evidence(): Promise<Evidence>;
   /** Proves the fault, lifts it, and checks that it is gone. A planned fault lasts for its time first. Idempotent. */
-  heal(): Promise<Healed>;
+  heal(): Promise<HealResult>;
 }
 
-export interface Healed {
+export interface HealResult {
   /** on the history's clock */
   readonly liftedAt: number;
   /** the checks of its proofs that do not hold; empty: it is proven */
@@ -71,7 +71,7 @@ export interface Healed {
 }
 
 /** `healAgain` lifts the fault and checks that it is gone, after the step has failed. */
-type Begun = Omit<ActiveFault, 'heal'> & { readonly healAgain: () => Promise<Healed> };
+type Begun = Omit<InjectedFault, 'heal'> & { readonly healAgain: () => Promise<HealResult> };
 
 interface Round {
   readonly number: number;
@@ -133,7 +133,7 @@ export class Nemesis {
    * @param step its id must be new. Without a plan, the first step of a round begins `at` ms after the last recovery
    * @throws ScenarioUnsupportedError, or the reason of `signal`
    */
-  async inject(step: ScheduledFault, plan?: Plan): Promise<ActiveFault> {
+  async inject(step: ScheduledFault, plan?: Plan): Promise<InjectedFault> {
     this.require([step]);
     const healing = Promise.withResolvers<void>();
     const begun = Promise.withResolvers<Begun>();
@@ -144,7 +144,7 @@ export class Nemesis {
     healed.catch(begun.reject);
     const { healAgain, ...active } = await begun.promise;
     let mayRetry = false;
-    const heal = (): Promise<Healed> => {
+    const heal = (): Promise<HealResult> => {
       healing.resolve();
       if (mayRetry) healed = healed.catch(() => this.#track(healAgain()));
       mayRetry = this.#options.survivesFailures === true;
@@ -186,7 +186,7 @@ export class Nemesis {
     plan: Plan | undefined,
     healing: Promise<void>,
     begun: (fault: Begun) => void,
-  ): Promise<Healed> {
+  ): Promise<HealResult> {
     const { faults, history, progress } = this.lab;
     const step = await this.#begin(round, planned, plan);
     const { id, spec, holdMs } = step;
@@ -204,7 +204,7 @@ export class Nemesis {
     const mayProbe = (): boolean => isAlone() && this.#options.probes !== false;
     let inForce: Evidence | null = null;
     let isLast: boolean | undefined;
-    const finish = async (liftedAt: number, endedAt: number): Promise<Healed> => {
+    const finish = async (liftedAt: number, endedAt: number): Promise<HealResult> => {
       isLast ??= this.#close(round, endedAt);
       const isLate = isLast && this.#clients.some(({ checksHealLate }) => checksHealLate);
       if (isLate) await round.recovered.promise.catch(() => undefined);
@@ -215,7 +215,7 @@ export class Nemesis {
       record('gone', gone);
       return { liftedAt, doubts, inForce, gone };
     };
-    const healAgain = async (): Promise<Healed> => {
+    const healAgain = async (): Promise<HealResult> => {
       const at = mark('lifted', history.timeOf(await fault.lift()));
       return finish(at, at);
     };

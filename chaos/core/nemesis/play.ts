@@ -1,7 +1,7 @@
 /** Plays the steps of a schedule with the nemesis: each at its time, round after round. */
 import { LAB_EVENTS } from '../history/events.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
-import type { WorkloadClients, Hold } from '../workload.ts';
+import type { WorkloadClients, FaultHold } from '../workload.ts';
 import type { Nemesis, Plan } from './nemesis.ts';
 import { endOf, roundsOf } from './schedule.ts';
 import type { Schedule, ScheduledStep } from './schedule.ts';
@@ -69,7 +69,7 @@ async function playRound(nemesis: Nemesis, steps: readonly ScheduledStep[]): Pro
       const earlierSteps = steps.filter((other) => other.at < step.at);
       await Promise.all(earlierSteps.map(async (other) => inForce.get(other)?.promise));
     },
-    hold: (begunAt): Hold => {
+    hold: (begunAt): FaultHold => {
       inForce.get(step)?.resolve();
       return async (share = 1) => {
         await until(begunAt + share * step.holdMs);

@@ -1,6 +1,6 @@
 /** Everything in results.json that follows from the history alone. A run and `verify` compute it in the same way. */
 import { CheckerSet } from '../checker.ts';
-import type { Checker, CheckResult } from '../checker.ts';
+import type { Checker, CheckerResult } from '../checker.ts';
 import { limits } from '../limits.ts';
 import { staysUp } from '../stays-up.ts';
 import type { RunClaims, Properties } from '../history/properties.ts';
@@ -58,7 +58,7 @@ export class Judgement {
   }
 
   /** Called once. @param isWhole false: the run ended early, so only failures count */
-  checks(isWhole: boolean): readonly CheckResult[] {
+  checks(isWhole: boolean): readonly CheckerResult[] {
     return this.#checking.verdicts().filter((check) => isWhole || check.verdict === 'fail');
   }
 }

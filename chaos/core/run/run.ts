@@ -31,7 +31,7 @@ import { Diagnosing } from './diagnosis.ts';
 import { Judgement } from './judgement.ts';
 import { unprovenOf, verdictOf } from './verdict.ts';
 import { FILES, makeRunDirectory, newRunId, writeJson } from './run-directory.ts';
-import type { Opened, Target } from '../target.ts';
+import type { OpenedTarget, Target } from '../target.ts';
 import type { Op } from '../history/op.ts';
 import { LAB_EVENTS } from '../history/events.ts';
 
@@ -94,7 +94,7 @@ class Running {
   readonly #secrets: Secrets;
   readonly #proofs: Proof[] = [];
   readonly #aborts: Abort[] = [];
-  #opened: Opened | null = null;
+  #opened: OpenedTarget | null = null;
   #cleanUp: CloseReport = { leftovers: [], removed: 0 };
   #hasDeath = false;
 

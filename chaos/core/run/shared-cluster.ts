@@ -3,7 +3,7 @@
  * is removed, because its state could fail the next one. So it is if a node has ended between two runs.
  */
 import type { Death } from '../cluster.ts';
-import type { Opened, OpenOptions } from '../target.ts';
+import type { OpenedTarget, OpenOptions } from '../target.ts';
 import type { Secrets } from '../util/secrets.ts';
 import type { Verdict } from '../verdict.ts';
 import type { Run } from './results.ts';
@@ -11,7 +11,7 @@ import type { RunOptions } from './run.ts';
 
 interface Kept {
   readonly key: string;
-  readonly opened: Opened;
+  readonly opened: OpenedTarget;
   /** what the target has learnt while it started */
   readonly secrets: Secrets;
 }
@@ -35,7 +35,7 @@ export class SharedCluster {
     const { target, signal } = options;
     if (this.#isSpoilt || this.#kept?.key !== key) await this.close();
     const abort = (): void => this.#aborting.abort(signal.reason);
-    const open = async (given: OpenOptions): Promise<Opened> => {
+    const open = async (given: OpenOptions): Promise<OpenedTarget> => {
       signal.throwIfAborted();
       this.#died = given.died;
       const died = (death: Death): void => (this.#died ?? (() => (this.#isSpoilt = true)))(death);

@@ -2,14 +2,14 @@
  * From findings to one verdict. The order matters: an error of the lab comes first, then a broken claim, then missing
  * proof. A run passes when none of these is left.
  */
-import type { CheckResult } from '../checker.ts';
+import type { CheckerResult } from '../checker.ts';
 import type { Verdict } from '../verdict.ts';
 import { scenariosIn } from './results.ts';
 import type { GateResults, Proof, Results } from './results.ts';
 import type { Abort, AbortKind } from './abort.ts';
 
 export interface Findings {
-  readonly checks: readonly CheckResult[];
+  readonly checks: readonly CheckerResult[];
   readonly proofs: readonly Proof[];
   readonly aborts: readonly Abort[];
   readonly leftovers: readonly string[];

@@ -19,13 +19,13 @@ import type { TargetWorkload } from '../workload.ts';
 import { verbsOf } from './verbs.ts';
 
 /** `claims` and `except` as a file has them. */
-export interface Stated {
+export interface StatedClaims {
   readonly claims?: Readonly<Record<string, boolean | number | undefined>>;
   readonly except?: Readonly<Record<string, string | undefined>>;
 }
 
 /** What the file says, before it becomes a scenario. */
-export interface ScenarioFile extends Stated, Pick<ScenarioDefinition, 'name' | 'says' | 'steps'> {
+export interface ScenarioFile extends StatedClaims, Pick<ScenarioDefinition, 'name' | 'says' | 'steps'> {
   readonly settings: Schedule['settings'];
   readonly seed: number | undefined;
   /** The text of the file. Absent if the fields were given as a value. */
@@ -78,7 +78,7 @@ export function toScenario(file: ScenarioFile, properties = propertiesOf([file])
 }
 
 /** Later statements override earlier ones. Withdrawing a claim is an exception, even if no reason is given. */
-export function propertiesOf(statements: readonly Stated[]): Properties {
+export function propertiesOf(statements: readonly StatedClaims[]): Properties {
   const claims = new Map<string, RunClaims[string]>();
   const exceptions = new Map<string, string>();
   for (const { claims: made = {}, except = {} } of statements) {
@@ -98,7 +98,7 @@ export function propertiesOf(statements: readonly Stated[]): Properties {
 }
 
 /** What the workloads claim unless it is withdrawn. */
-export function defaultsOf({ workloads }: Pick<TargetSchema, 'workloads'>): Stated {
+export function defaultsOf({ workloads }: Pick<TargetSchema, 'workloads'>): StatedClaims {
   return {
     claims: Object.fromEntries(workloads.flatMap(({ defaultClaims = {} }) => Object.entries(defaultClaims))),
   };

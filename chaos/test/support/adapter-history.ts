@@ -1,6 +1,6 @@
 /** Histories of a target file's clients, for tests of its checkers. */
 import { ANY_TARGET } from '../../../chaos/compose/schema.ts';
-import type { CheckResult } from '../../../chaos/core/checker.ts';
+import type { CheckerResult } from '../../../chaos/core/checker.ts';
 import { MISMATCH, READBACK } from '../../../chaos/workloads/adapter/adapter-lines.ts';
 import { CheckerSet } from '../../../chaos/core/checker.ts';
 import type { Operation, Readback } from '../../../chaos/workloads/adapter/adapter-lines.ts';
@@ -12,7 +12,7 @@ import { opsOf } from '../../../chaos/core/history/call.ts';
 export function checked(
   claims: RunClaims,
   happened: readonly (Op | Operation | Readback)[],
-): readonly CheckResult[] {
+): readonly CheckerResult[] {
   const checking = new CheckerSet(
     ANY_TARGET.workloads.flatMap((one) => one.checkers(claims)),
     [],

@@ -11,7 +11,7 @@ export interface AdapterCall {
 }
 
 /**
- * What a module exports as its default. A write resolves with true if it was acknowledged, and with false only if it is
+ * What a module exports as `adapter`. A write resolves with true if it was acknowledged, and with false only if it is
  * certain that nothing was written. In every other case it rejects, and checkers assume that it may have happened.
  */
 export interface Adapter {

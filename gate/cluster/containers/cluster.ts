@@ -16,7 +16,7 @@ import {
   ensureFaultsImage,
   isPodman,
   getRunLabels,
-  lendClocks,
+  createClockVolume,
   runToEnd,
 } from 'aethel-chaos/docker';
 import PQueue from 'p-queue';
@@ -165,7 +165,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
           const script = 'umask 077; printf %s "$0" >"$AETHEL_API_TOKENS_FILE"';
           await this.#runInit('tokens', { entrypoint: ['sh', '-c', script], command: [bank.tokensFile] });
         }
-        if (prepare?.clocks === true) await lendClocks(this.engine, this.runId, this.#clocks);
+        if (prepare?.clocks === true) await createClockVolume(this.engine, this.runId, this.#clocks);
         await waitForAll(this.nodes.map((node) => this.#prepare(node)));
       },
       ...(waitsForHealth && { waitFor: () => Wait.forHealthCheck() }),

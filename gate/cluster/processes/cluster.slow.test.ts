@@ -9,7 +9,7 @@ import { withFaults } from '../open.ts';
 import { isolate } from '../../../chaos/core/grudges.ts';
 import { startProcessCluster } from './cluster.ts';
 import { PID_SPACE } from '../../../chaos/backends/pid-space.ts';
-import { DIRECTORY_PREFIX, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
+import { LAB_DIRECTORY_PREFIX, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
 import type { ProcessCluster } from './cluster.ts';
 import { NodeStartError } from '../../../chaos/core/cluster.ts';
 import type { Death } from '../../../chaos/core/cluster.ts';
@@ -63,7 +63,7 @@ describe('the process cluster', () => {
   it('says whose it is before any node starts, so that heal leaves it alone', async () => {
     const runId = `test-${randomUUID()}`;
     const opening = startProcessCluster({ nodes: 1, runId, main: FAKE });
-    expect(readRunFile(path.join(os.tmpdir(), DIRECTORY_PREFIX + runId))).toEqual({
+    expect(readRunFile(path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + runId))).toEqual({
       harness: process.pid,
       pidSpace: PID_SPACE,
       nodes: [],
@@ -227,6 +227,6 @@ describe('a process cluster whose nodes end at once', () => {
       node: 'node1',
       detail: expect.stringContaining('missing.ts'),
     });
-    expect(existsSync(path.join(os.tmpdir(), DIRECTORY_PREFIX + runId))).toBe(false);
+    expect(existsSync(path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + runId))).toBe(false);
   });
 });

@@ -10,7 +10,13 @@ import os from 'node:os';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { DIRECTORY_PREFIX, Reaper, removeLabDirectory, TcpProxy, writeRunFile } from 'aethel-chaos/plugin';
+import {
+  LAB_DIRECTORY_PREFIX,
+  Reaper,
+  removeLabDirectory,
+  TcpProxy,
+  writeRunFile,
+} from 'aethel-chaos/plugin';
 import type { Capability, CloseReport, Network } from 'aethel-chaos/plugin';
 import { Bank } from '../bank.ts';
 import { Links } from './links.ts';
@@ -86,7 +92,7 @@ export class ProcessCluster implements LatticeCluster {
     this.bank = options.setup === 'bank' ? new Bank() : null;
     this.apiToken = this.bank?.apiToken ?? null;
     this.runId = options.runId;
-    this.directory = path.join(os.tmpdir(), DIRECTORY_PREFIX + options.runId);
+    this.directory = path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + options.runId);
     mkdirSync(this.directory, { recursive: true, mode: 0o700 });
     // Write it first: `chaos clean` leaves a directory without it alone.
     this.#writeRunFile();

@@ -3,8 +3,8 @@
  * proxy as a node would, and must find exactly what all faults together intend.
  */
 import net from 'node:net';
-import { checkMatrix } from 'aethel-chaos/plugin';
-import type { EvidenceCheck, LinkCondition as Condition, ProbeReach, TcpProxy } from 'aethel-chaos/plugin';
+import { checkProbeMatrix } from 'aethel-chaos/plugin';
+import type { EvidenceCheck, LinkCondition, ProbeReach, TcpProxy } from 'aethel-chaos/plugin';
 import type { Lung } from '../lungs.ts';
 
 /** The path that `from` uses to dial `to` over one lung. */
@@ -16,7 +16,7 @@ export interface Link {
 }
 
 /** What a fault demands of a link; null: nothing. Asked once per link and fault. */
-export type Demand = (link: Link) => Condition | null;
+export type Demand = (link: Link) => LinkCondition | null;
 
 /** A node on loopback answers within milliseconds. */
 const PROBE_MS = 700;
@@ -24,7 +24,7 @@ const PROBE_MS = 700;
 export class Links {
   readonly #links: () => readonly Link[];
   readonly #isRunning: (name: string) => boolean;
-  readonly #active = new Map<Demand, Map<Link, Condition>>();
+  readonly #active = new Map<Demand, Map<Link, LinkCondition>>();
 
   constructor(links: () => readonly Link[], isRunning: (name: string) => boolean) {
     this.#links = links;
@@ -36,7 +36,7 @@ export class Links {
   }
 
   /** The links that a demand concerns, and how. */
-  plan(demand: Demand): readonly { readonly link: Link; readonly condition: Condition }[] {
+  plan(demand: Demand): readonly { readonly link: Link; readonly condition: LinkCondition }[] {
     return this.#links().flatMap((link) => {
       const condition = demand(link);
       return condition === null ? [] : [{ link, condition }];
@@ -80,7 +80,7 @@ export class Links {
 
   /** Every running node is dialled by every other over both lungs, through their proxies. */
   matrix(): Promise<EvidenceCheck> {
-    return checkMatrix(async () => {
+    return checkProbeMatrix(async () => {
       const links = this.#links().filter((link) => this.isAwake(link));
       return Promise.all(
         links.map(async (link) => {
@@ -107,12 +107,12 @@ export class Links {
     });
   }
 
-  #intendedOf(link: Link): readonly Condition[] {
+  #intendedOf(link: Link): readonly LinkCondition[] {
     return [...this.#active.values()].flatMap((imposed) => imposed.get(link) ?? []);
   }
 }
 
-function wantedOf(conditions: readonly Condition[]): ProbeReach {
+function wantedOf(conditions: readonly LinkCondition[]): ProbeReach {
   if (conditions.some(({ reset }) => reset)) return 'refused';
   return conditions.some(({ silence }) => silence !== undefined) ? 'silent' : 'open';
 }

@@ -2,7 +2,7 @@
  * The capability `cut` of the process cluster, applied as conditions on the proxies of its links. The evidence is the
  * proxies' counters, and the matrix of probes before, during and after the fault.
  */
-import { coversPort, createEvidence, holdsGrudge, isMutual } from 'aethel-chaos/plugin';
+import { coversPort, createEvidence, dropsPacketsFrom, isMutual } from 'aethel-chaos/plugin';
 import type {
   EvidenceCheck,
   CutSpec,
@@ -10,7 +10,7 @@ import type {
   EvidenceOptions,
   Fault,
   InjectionTimes,
-  LinkCondition as Condition,
+  LinkCondition,
   Network,
   ProxyCounts,
 } from 'aethel-chaos/plugin';
@@ -131,9 +131,9 @@ class LinkCut implements Fault {
 }
 
 /** A node with a grudge receives nothing from the other one, no matter which dialled. A reset affects both. */
-function conditionOf({ grudges: held, how }: CutSpec, { from, to }: Link): Condition | null {
-  const dialler = holdsGrudge(held, from, to);
-  const target = holdsGrudge(held, to, from);
+function conditionOf({ grudges: held, how }: CutSpec, { from, to }: Link): LinkCondition | null {
+  const dialler = dropsPacketsFrom(held, from, to);
+  const target = dropsPacketsFrom(held, to, from);
   if (!dialler && !target) return null;
   if (how === 'reset') return { reset: true };
   if (dialler && target) return { silence: 'both' };

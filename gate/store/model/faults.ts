@@ -2,7 +2,7 @@
  * What the faults of a history mean for the store. Every excuse ends, most with the next recovery, so the end of a long
  * history is judged as strictly as its start. Times are on the history's clock, and may be infinite.
  */
-import { holdsGrudge } from 'aethel-chaos/plugin';
+import { dropsPacketsFrom } from 'aethel-chaos/plugin';
 import { cutsLink, excuses, isAnythingStarted } from '../../windows.ts';
 import type { FaultWindow } from '../../windows.ts';
 import type { Write } from '../writes.ts';
@@ -136,7 +136,7 @@ export class Faults {
     const cuts = this.hasRestarted(null, invokedAt, to) ? [] : whole;
     const drops = (cut: FaultWindow, sender: string, receiver: string): boolean =>
       cut.spec.grudges !== undefined &&
-      holdsGrudge(cut.spec.grudges, receiver, sender) &&
+      dropsPacketsFrom(cut.spec.grudges, receiver, sender) &&
       cutsLink(cut, sender, receiver, 'p2p') &&
       cutsLink(cut, sender, receiver, 'http');
     const reached = new Set([node]);

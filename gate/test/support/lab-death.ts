@@ -9,7 +9,7 @@ import { Lab } from 'aethel-chaos';
 import { lattice } from 'aethel-gate';
 import { connectEngine, executeIn, listLabelled } from '../../../chaos/backends/docker/engine.ts';
 import { TABLE_PREFIX } from '../../../chaos/backends/docker/nft.ts';
-import { DIRECTORY_PREFIX, isNodeOf, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
+import { LAB_DIRECTORY_PREFIX, isNodeOf, readRunFile } from '../../../chaos/backends/processes/run-file.ts';
 import { clean } from '../../../chaos/cli/clean.ts';
 import type { Backend } from '../../../chaos/core/cluster.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
@@ -80,7 +80,7 @@ async function lookAtContainers(runId: string): Promise<Standing> {
 }
 
 function lookAtProcesses(runId: string): Standing {
-  const directory = path.join(os.tmpdir(), DIRECTORY_PREFIX + runId);
+  const directory = path.join(os.tmpdir(), LAB_DIRECTORY_PREFIX + runId);
   const nodes = pids().filter((pid) => isNodeOf(pid, directory));
   return {
     harness: readRunFile(directory)?.harness,

@@ -5,7 +5,7 @@ import { PassThrough } from 'node:stream';
 import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call, eventually } from '../../../test/support/http-client.ts';
+import { call, eventually } from '../../test/support/http-client.ts';
 import { Admission } from './admission.ts';
 import { Backpressure } from './backpressure.ts';
 import type { HttpServer } from '../server/server.ts';

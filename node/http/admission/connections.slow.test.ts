@@ -4,7 +4,7 @@ import { addressGroup } from './connections.ts';
 import { limitsOf } from './limits.ts';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { eventually } from '../../../test/support/http-client.ts';
+import { eventually } from '../../test/support/http-client.ts';
 import type { HttpServer } from '../server/server.ts';
 import { LOOPBACK_RANGE, needs } from '../../../chaos/test/support/requirements.ts';
 

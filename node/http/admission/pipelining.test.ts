@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { eventually } from '../../../test/support/http-client.ts';
+import { eventually } from '../../test/support/http-client.ts';
 import type { HttpServer } from '../server/server.ts';
 
 const servers = useClosables<HttpServer>();

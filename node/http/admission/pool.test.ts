@@ -1,4 +1,4 @@
-import { eventually } from '../../../test/support/http-client.ts';
+import { eventually } from '../../test/support/http-client.ts';
 import { Pool, type Lease } from './pool.ts';
 
 const LIMITS = { capacity: 10, queueMax: 2, waitMs: 60_000 };

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import express from 'express';
 import { useClosables } from '../../../test/support/closables.ts';
-import { eventually } from '../../../test/support/http-client.ts';
+import { eventually } from '../../test/support/http-client.ts';
 import { HttpServer } from '../server/server.ts';
 
 /** More than the kernel takes for a client that does not read. Two fit the limit, and three do not. */

@@ -4,7 +4,7 @@ import { text } from 'node:stream/consumers';
 import express from 'express';
 import { useClosables } from '../../../test/support/closables.ts';
 import { readerCheck, writerCheck, type ReaderOptions, type WriterOptions } from './auth.ts';
-import { call } from '../../../test/support/http-client.ts';
+import { call } from '../../test/support/http-client.ts';
 import { isLoopbackAddress } from './host-names.ts';
 import { problemHandler } from '../middleware/problems.ts';
 import { HttpServer } from '../server/server.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call } from '../../../test/support/http-client.ts';
+import { call } from '../../test/support/http-client.ts';
 import type { HttpServer } from '../server/server.ts';
 import { saltedHash, type Rights } from './tokens.ts';
 

@@ -2,7 +2,7 @@
 import * as z from 'zod';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call, type Answer } from '../../../test/support/http-client.ts';
+import { call, type Answer } from '../../test/support/http-client.ts';
 import { HttpProblem, PROBLEM_SLUGS } from '../../errors.ts';
 import { CALLS } from '../openapi/calls.ts';
 import { EXAMPLES } from '../openapi/examples.ts';

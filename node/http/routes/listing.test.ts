@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { cursorAfter, keyOfCursor } from '../request/cursor.ts';
 import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call, eventually } from '../../../test/support/http-client.ts';
+import { call, eventually } from '../../test/support/http-client.ts';
 import { EntriesResponse, KeysResponse, Problem } from '../schemas.ts';
 import type { HttpServer } from '../server/server.ts';
 import { volume } from '../../../chaos/test/support/volume.ts';

@@ -5,7 +5,7 @@
 import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call, eventually, type Answer, type CallOptions } from '../../../test/support/http-client.ts';
+import { call, eventually, type Answer, type CallOptions } from '../../test/support/http-client.ts';
 import {
   BatchResponse,
   NothingToDeleteProblem,

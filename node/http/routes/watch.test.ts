@@ -2,7 +2,7 @@
 import { connect, type Socket } from 'node:net';
 import { apiServer, type ApiOptions } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call, eventually } from '../../../test/support/http-client.ts';
+import { call, eventually } from '../../test/support/http-client.ts';
 import { NodeHealingError } from '../../errors.ts';
 import type { ReadEntry } from '../../ports.ts';
 import type { NodeId } from '../../protocol/ids.ts';

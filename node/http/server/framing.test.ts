@@ -1,7 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { eventually } from '../../../test/support/http-client.ts';
+import { eventually } from '../../test/support/http-client.ts';
 import type { HttpServer } from './server.ts';
 
 const BODY = '{"value":42}';

@@ -3,7 +3,7 @@ import type { ClientRequest, IncomingHttpHeaders } from 'node:http';
 import { connect } from 'node:net';
 import { appFor } from '../../../test/support/api-server.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call, eventually } from '../../../test/support/http-client.ts';
+import { call, eventually } from '../../test/support/http-client.ts';
 import { Problem, ReadyResponse } from '../schemas.ts';
 import { HttpServer } from './server.ts';
 

@@ -8,7 +8,7 @@ import express from 'express';
 import { apiServer } from '../../../test/support/api-server.ts';
 import { useClosables } from '../../../test/support/closables.ts';
 import { FakeLattice } from '../../../test/support/fake-lattice.ts';
-import { call } from '../../../test/support/http-client.ts';
+import { call } from '../../test/support/http-client.ts';
 import { throwAwayCa, type ThrowAwayCa } from '../../../chaos/test/support/throw-away-ca.ts';
 import { HttpServer } from './server.ts';
 import { TlsListener, type TlsOptions } from './tls-listener.ts';

@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { BACKED_UP, readBackup, SIGNER, testBackup } from '../../../test/support/backup.ts';
+import { BACKED_UP, readBackup, SIGNER, testBackup } from '../../test/support/backup.ts';
 import { CodecError } from '../codec.ts';
 import { BackupReader, BackupWriter } from './format.ts';
 

@@ -1,4 +1,4 @@
-import { BACKED_UP, testBackup } from '../../../test/support/backup.ts';
+import { BACKED_UP, testBackup } from '../../test/support/backup.ts';
 import type { BackupPart } from './format.ts';
 import { scanBackup } from './scan.ts';
 

@@ -3,7 +3,7 @@ import { CodecError } from '../codec.ts';
 import { decodeBatch, encodeBatch } from '../gossip/batch.ts';
 import type { Digest, RecordId } from '../ids.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
-import { vectors } from '../../../test/support/version-vectors.ts';
+import { vectors } from '../../test/support/version-vectors.ts';
 import { keptForm } from '../state/kept-record.ts';
 import { signedOf } from '../state/record.ts';
 import { decodeReply, decodeRequest, encodeReply, encodeRequest, replyBytes, requestBytes } from './codec.ts';

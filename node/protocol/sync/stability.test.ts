@@ -1,4 +1,4 @@
-import { testId } from '../../../test/support/record-ids.ts';
+import { testId } from '../../test/support/record-ids.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import type { Digest } from '../ids.ts';
 import { VersionVector } from '../state/version-vector.ts';

@@ -1,5 +1,5 @@
 /** The lungs that deal in links, gossip and beats, against the contract. */
-import { MemoryLung } from '../../../test/support/memory-lung.ts';
+import { MemoryLung } from '../support/memory-lung.ts';
 import { MemoryNetwork } from '../../../test/support/memory-network.ts';
 import { P2pLung } from '../../lungs/p2p/p2p-lung.ts';
 import { beaconOf, identityFrom, realClock, Recorded, silentLogger, timersEnded } from './lung-kit.ts';

@@ -5,7 +5,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { open } from 'lmdb';
 import { LmdbStorage } from '../../storage/lmdb-storage.ts';
-import { MemoryStorage, newMemoryDisk } from '../../../test/support/memory-storage.ts';
+import { MemoryStorage, newMemoryDisk } from '../support/memory-storage.ts';
 import { describeStorage, type StorageWorld } from './storage.ts';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
 

@@ -1,7 +1,7 @@
 /** Backups by mutation: whatever is not the file that a node signed is refused. */
 import { below, type Rng } from '../../../sim/rng.ts';
 import { CodecError } from '../../protocol/codec.ts';
-import { readBackup, testBackup } from '../../../test/support/backup.ts';
+import { readBackup, testBackup } from '../support/backup.ts';
 import { mutated, type Failure, type Fuzzer } from './fuzzer.ts';
 
 const FILE = testBackup();

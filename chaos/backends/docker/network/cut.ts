@@ -1,7 +1,7 @@
 /** The capability `cut`: nftables drops or rejects the packets of the nodes against which a node holds a grudge. */
 import type { CutSpec } from '../../../core/cluster.ts';
 import { portsInWords } from '../../../core/fault-spec.ts';
-import { holdsGrudge } from '../../../core/grudges.ts';
+import { dropsPacketsFrom } from '../../../core/grudges.ts';
 import type { RuledNode, Standing } from '../network-rules.ts';
 import { addressesOf } from '../network-rules.ts';
 import { OTHER_PORTS } from '../nft.ts';
@@ -12,7 +12,7 @@ export function cutPlan(spec: CutSpec): RulePlan {
   const { how, isolated = [] } = spec;
   const isApart = (a: RuledNode, b: RuledNode): boolean => isolated.includes(a.name) && b.isUnlisted === true;
   const drops = (at: RuledNode, from: RuledNode): boolean =>
-    holdsGrudge(spec.grudges, at.name, from.name) || isApart(at, from) || isApart(from, at);
+    dropsPacketsFrom(spec.grudges, at.name, from.name) || isApart(at, from) || isApart(from, at);
   const cuts = (a: RuledNode, b: RuledNode): boolean => drops(a, b) || drops(b, a);
   const rest = spec.ports === undefined ? [OTHER_PORTS] : [];
   return {

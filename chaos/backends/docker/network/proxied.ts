@@ -6,7 +6,7 @@ import type { DelaySpec, LinkFault } from '../../../core/cluster.ts';
 import { coversPort, portsInWords } from '../../../core/fault-spec.ts';
 import type { EvidenceCheck } from '../../../core/fault.ts';
 import { TEST } from '../../../core/link.ts';
-import type { Condition, ConditionOf, Link } from '../../../core/link.ts';
+import type { LinkCondition, ConditionOf, LinkEnds } from '../../../core/link.ts';
 import { isTcp } from '../../../core/util/port.ts';
 import type { TcpProxy } from '../../proxy/proxy.ts';
 import type { Route } from '../../proxy/remote-proxy.ts';
@@ -40,7 +40,7 @@ export function linkPlan(
   endpoints: readonly StableEndpoint[],
 ): RulePlan & { readonly proxied: Proxied } {
   let hits = 0;
-  const counting = (link: Link): readonly Condition[] => {
+  const counting = (link: LinkEnds): readonly LinkCondition[] => {
     const condition = conditionOf(link);
     const hit = (): void => ((hits += 1), condition?.hit?.());
     return condition === null ? [] : [{ ...condition, hit }];

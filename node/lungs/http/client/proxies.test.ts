@@ -4,7 +4,7 @@ import { createServer, get } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { getCACertificates, setDefaultCACertificates } from 'node:tls';
 import { promisify } from 'node:util';
-import { forwardProxy, type ForwardProxy } from '../../../../test/support/forward-proxy.ts';
+import { forwardProxy, type ForwardProxy } from '../../../test/support/forward-proxy.ts';
 import { poolFor } from './proxies.ts';
 import { throwAwayCa, type ThrowAwayCa } from '../../../../chaos/test/support/throw-away-ca.ts';
 import {

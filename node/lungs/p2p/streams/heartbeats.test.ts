@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import type { Digest } from '../../../protocol/ids.ts';
-import { vectors } from '../../../../test/support/version-vectors.ts';
+import { vectors } from '../../../test/support/version-vectors.ts';
 import { BEAT_BYTES_MAX, decodeBeat, encodeBeat } from './heartbeats.ts';
 import { FrameError } from '../../../errors.ts';
 

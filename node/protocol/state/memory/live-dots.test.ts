@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { countCalls } from '../../../../test/support/count-calls.ts';
+import { countCalls } from '../../../test/support/count-calls.ts';
 import type { NodeId } from '../../ids.ts';
 import { nodeIdOf } from '../../ids.ts';
 import type { Dot } from '../record.ts';

@@ -1,6 +1,6 @@
 import { runToEnd } from '../../cooperative-task.ts';
 import fc from 'fast-check';
-import { countCalls } from '../../../../test/support/count-calls.ts';
+import { countCalls } from '../../../test/support/count-calls.ts';
 import { keptForm, KeptRecord } from '../kept-record.ts';
 import { ALL_KEYS, keysBehind, keysWithPrefix, type KeyRange } from '../key-range.ts';
 import { contextOf } from '../context.ts';

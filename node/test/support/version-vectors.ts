@@ -1,7 +1,7 @@
 /** Version vectors for tests: a few dots of three authors. */
 import fc from 'fast-check';
-import { testIdentity } from './records.ts';
-import { VersionVector } from '../../node/protocol/state/version-vector.ts';
+import { testIdentity } from '../../../test/support/records.ts';
+import { VersionVector } from '../../protocol/state/version-vector.ts';
 
 const dots = fc.array(
   fc.record({ n: fc.integer({ min: 1, max: 3 }), sequence: fc.integer({ min: 1, max: 9 }) }),

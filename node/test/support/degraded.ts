@@ -1,6 +1,6 @@
 /** Checks that a condition of a node shows everywhere an operator looks. */
-import { NodeProcess, until, type StartedNode } from './node-process.ts';
-import { metricOf, talk } from './talk.ts';
+import { NodeProcess, until, type StartedNode } from '../../../test/support/node-process.ts';
+import { metricOf, talk } from '../../../test/support/talk.ts';
 
 const BUDGET_MS = 40_000;
 

@@ -4,8 +4,8 @@
  * If any more code runs after that, it prints SURVIVED.
  */
 import { writeSync } from 'node:fs';
-import { editOnLoad } from '../../gate/byzantine/edits.ts';
-import { always } from '../../node/protocol/assertions.ts';
+import { editOnLoad } from '../../../gate/byzantine/edits.ts';
+import { always } from '../../protocol/assertions.ts';
 
 function plantedBug(): never {
   setImmediate(() => writeSync(2, 'SURVIVED\n'));
@@ -33,4 +33,4 @@ editOnLoad([
       ${statement}`,
   },
 ]);
-await import('../../node/main.ts');
+await import('../../main.ts');

@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream';
-import type { Destination } from '../../node/observe/log-output.ts';
+import type { Destination } from '../../observe/log-output.ts';
 
 /** A destination of the log in memory, which a test can stall or break. */
 export class FakeDestination implements Destination {

@@ -1,11 +1,11 @@
 /** A small backup, in which one key changed while the others were told. */
-import { BackupContent } from '../../node/protocol/backup/content.ts';
-import { BackupReader, BackupWriter } from '../../node/protocol/backup/format.ts';
-import { MerkleTrie } from '../../node/protocol/state/memory/merkle-trie.ts';
-import { pathOf } from '../../node/protocol/state/merkle.ts';
-import type { SignedRecord } from '../../node/protocol/state/record.ts';
-import { writeStateNote } from '../../node/protocol/state/proof/state-note.ts';
-import { testCommits, testIdentity, testRecord } from './records.ts';
+import { BackupContent } from '../../protocol/backup/content.ts';
+import { BackupReader, BackupWriter } from '../../protocol/backup/format.ts';
+import { MerkleTrie } from '../../protocol/state/memory/merkle-trie.ts';
+import { pathOf } from '../../protocol/state/merkle.ts';
+import type { SignedRecord } from '../../protocol/state/record.ts';
+import { writeStateNote } from '../../protocol/state/proof/state-note.ts';
+import { testCommits, testIdentity, testRecord } from '../../../test/support/records.ts';
 
 export const SIGNER = testIdentity(1);
 const told = testCommits(testIdentity(2), [3, 5, 1]).flat();

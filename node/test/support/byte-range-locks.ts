@@ -1,7 +1,7 @@
 /** A requirement of the node's tests; see `needs`. */
 import { closeSync, openSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { probeFileSystem } from '../../chaos/test/support/requirements.ts';
+import { probeFileSystem } from '../../../chaos/test/support/requirements.ts';
 
 /** macOS locks only whole files. */
 export const BYTE_RANGE_LOCKS = probeFileSystem('locks on byte ranges', (file) => {

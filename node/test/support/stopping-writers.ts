@@ -4,7 +4,7 @@
  *
  * It runs outside jest, whose workers can pause for seconds to collect garbage. That is longer than a node may wait.
  */
-import { LatticeClient, type WriteOptions } from '../../client/index.ts';
+import { LatticeClient, type WriteOptions } from '../../../client/index.ts';
 
 export interface Orders {
   readonly endpoints: readonly string[];

@@ -1,12 +1,12 @@
 /** The ledger's core in virtual time: processes, registers and published entries, with calls that are late or lost. */
 import assert from 'node:assert/strict';
-import { seeded } from '../../chaos/core/util/seeded.ts';
-import { beginnings, Book, decisionAt, type Snapshot } from '../../ledger/core/book.ts';
-import { BLANK_REGISTER, type Call, type Reading, type Register } from '../../ledger/core/proposer.ts';
-import { Order } from '../../ledger/core/schema.ts';
-import type { Entry, EntryBody, Genesis, Outcome, Transfer } from '../../ledger/core/schema.ts';
-import { Site, TICK_MS, type Effect, type Input } from '../../ledger/core/site.ts';
-import { oldestOf } from '../../ledger/core/state.ts';
+import { seeded } from '../../../chaos/core/util/seeded.ts';
+import { beginnings, Book, decisionAt, type Snapshot } from '../../core/book.ts';
+import { BLANK_REGISTER, type Call, type Reading, type Register } from '../../core/proposer.ts';
+import { Order } from '../../core/schema.ts';
+import type { Entry, EntryBody, Genesis, Outcome, Transfer } from '../../core/schema.ts';
+import { Site, TICK_MS, type Effect, type Input } from '../../core/site.ts';
+import { oldestOf } from '../../core/state.ts';
 
 const EPOCH_MS = 1_800_000_000_000;
 export const WITNESSES = { north: ['n1', 'n2', 'n5'], south: ['n3', 'n4', 'n5'] };

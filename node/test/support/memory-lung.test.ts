@@ -1,8 +1,8 @@
 /** Cuts, which the memory network adds to the contract of a lung. A manual clock provides its time. */
-import { beaconOf, identityFrom, Recorded } from '../../node/test/contract/lung-kit.ts';
-import { HandClock } from './hand-clock.ts';
+import { beaconOf, identityFrom, Recorded } from '../contract/lung-kit.ts';
+import { HandClock } from '../../../test/support/hand-clock.ts';
 import { MemoryLung } from './memory-lung.ts';
-import { MemoryNetwork } from './memory-network.ts';
+import { MemoryNetwork } from '../../../test/support/memory-network.ts';
 
 async function pair() {
   const clock = new HandClock();

@@ -1,7 +1,7 @@
 /** A process that takes a slot, says which, and lives until it is ended. With `state` it leaves an identity there. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { acquireSlot } from '../../node/storage/slots.ts';
+import { acquireSlot } from '../../storage/slots.ts';
 
 const [dir = '', place = '', leaves = ''] = process.argv.slice(2);
 const slot = await acquireSlot({ dir, place: place === '' ? null : Number(place) });

@@ -14,7 +14,7 @@ setInterval(() => {
   if (stallMs >= TOLD_MS) console.log(`[STALL] ${stallMs.toFixed(0)} ms`);
 }, LOOK_MS).unref();
 
-const main = process.env['BUILT_NODE'] ?? new URL('../../node/main.ts', import.meta.url).href;
+const main = process.env['BUILT_NODE'] ?? new URL('../../main.ts', import.meta.url).href;
 delete process.env['BUILT_NODE'];
 await import(main);
 

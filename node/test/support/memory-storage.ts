@@ -2,17 +2,17 @@
  * The in-memory twin of the durable store, for tests: same contract, same errors. Its "disk"
  * outlives the store, so that tests can restart a node.
  */
-import type { Storage, StoreBatch, StoreFault, StoreMeta } from '../../node/ports.ts';
-import { StorageCorruptError, StorageFailedError } from '../../node/errors.ts';
-import { contentOf, withChecksum, storedChecksumOf, checkedContent } from '../../node/storage/checksum.ts';
-import { metaAfter } from '../../node/storage/store-meta.ts';
+import type { Storage, StoreBatch, StoreFault, StoreMeta } from '../../ports.ts';
+import { StorageCorruptError, StorageFailedError } from '../../errors.ts';
+import { contentOf, withChecksum, storedChecksumOf, checkedContent } from '../../storage/checksum.ts';
+import { metaAfter } from '../../storage/store-meta.ts';
 import {
   faultOfTotal,
   TOTAL_ZERO,
   withoutRecord,
   withRecord,
   type ControlTotal,
-} from '../../node/storage/control-total.ts';
+} from '../../storage/control-total.ts';
 
 /** What survives the process. */
 export interface MemoryDisk {

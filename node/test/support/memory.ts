@@ -1,6 +1,6 @@
 /** Tells whether a node process would fit into the container of 512 MB that docker-compose.yml gives it. */
-import { anonymousBytesOf } from '../../bench/proc.ts';
-import type { NodeProcess } from './node-process.ts';
+import { anonymousBytesOf } from '../../../bench/proc.ts';
+import type { NodeProcess } from '../../../test/support/node-process.ts';
 
 const MIB = 1_048_576;
 const LOOK_EVERY_MS = 10;

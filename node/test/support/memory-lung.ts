@@ -2,12 +2,12 @@
  * A lung without a network, for tests of everything above lungs. It can stand in for either lung: all effects work
  * under both names. A link is up once both ends can hear each other. A cut leaves it up until `reset`, like a real one.
  */
-import { EXCHANGE_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../node/ports.ts';
-import type { Lung, LungEffect, LungEvent, LungSink } from '../../node/ports.ts';
-import type { Beacon } from '../../node/protocol/inputs-effects.ts';
-import type { LungName } from '../../node/protocol/events.ts';
-import type { Digest, NodeId } from '../../node/protocol/ids.ts';
-import type { MemoryNetwork } from './memory-network.ts';
+import { EXCHANGE_BYTES_MAX, MESSAGE_BYTES_MAX } from '../../ports.ts';
+import type { Lung, LungEffect, LungEvent, LungSink } from '../../ports.ts';
+import type { Beacon } from '../../protocol/inputs-effects.ts';
+import type { LungName } from '../../protocol/events.ts';
+import type { Digest, NodeId } from '../../protocol/ids.ts';
+import type { MemoryNetwork } from '../../../test/support/memory-network.ts';
 
 export interface MemoryLungModules {
   readonly id: NodeId;
