@@ -17,6 +17,7 @@ import { connectEngine } from '../chaos/backends/docker/engine.ts';
 import { baseImage, buildOnBase, inspectImage } from '../chaos/backends/docker/image.ts';
 import client from '../client/package.json' with { type: 'json' };
 import nodeManifest from '../node/package.json' with { type: 'json' };
+import node from '../node/package.json' with { type: 'json' };
 import project from '../package.json' with { type: 'json' };
 import { packLab } from './build-lab.ts';
 import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
@@ -61,13 +62,8 @@ async function packNode(job: Job): Promise<void> {
     .toSorted()
     .map((file) => JSON.parse(readFileSync(inside(file), 'utf8')) as { name: string; version: string });
   await npmPack(job, {
-    name: project.name,
-    description: 'A node of a replicated, Merkle-rooted state that is kept in sync by P2P and by HTTP.',
-    // A checkout accepts an older Node only because it installs its own.
-    engines: { node: '>=24' },
-    type: 'module',
-    bin: { aethel: 'aethel-node.mjs' },
-    exports: { types: './create-node.d.ts', default: './create-node.mjs' },
+    ...node.publishConfig,
+    // The bundled native packages fit only the machine of this build.
     os: [process.platform],
     cpu: [process.arch],
     dependencies: Object.fromEntries(bundled.map((one) => [one.name, one.version])),
