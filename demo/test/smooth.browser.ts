@@ -7,12 +7,12 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { after, before, describe, it } from 'node:test';
-import { buildPage } from '../../demo/build.ts';
-import type { RoomEvent } from '../../demo/room/model.ts';
-import { emptyRoom, reduceRoom } from '../../demo/room/reduce.ts';
-import { Feed } from '../../demo/server/feed.ts';
-import { listenOn, roomApp } from '../../demo/server/server.ts';
-import type { RoomServer } from '../../demo/server/server.ts';
+import { buildPage } from '../build.ts';
+import type { RoomEvent } from '../room/model.ts';
+import { emptyRoom, reduceRoom } from '../room/reduce.ts';
+import { Feed } from '../server/feed.ts';
+import { listenOn, roomApp } from '../server/server.ts';
+import type { RoomServer } from '../server/server.ts';
 import type { Browser } from 'playwright-core';
 import { launchChromium, NO_CHROMIUM, screenshot } from './chromium.ts';
 import { gapsBetweenFrames, tellFrames } from './frames.ts';

@@ -9,10 +9,10 @@ import { promisify } from 'node:util';
 import type { Backend } from 'aethel-chaos/plugin';
 import { withoutAssertions } from '../../sim/test/bugs.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../../gate/cluster/containers/image.ts';
-import type { Build } from '../../gate/target.ts';
-import { edited, pointsIn } from '../../gate/byzantine/edits.ts';
-import type { Edit } from '../../gate/byzantine/edits.ts';
+import { CHECKOUT, guestImageOf, INGREDIENTS, nodeImageOf } from '../cluster/containers/image.ts';
+import type { Build } from '../target.ts';
+import { edited, pointsIn } from '../byzantine/edits.ts';
+import type { Edit } from '../byzantine/edits.ts';
 
 /** How the copy differs from this checkout. */
 export interface Changes {

@@ -1,11 +1,11 @@
 /** The slots and the restart policy of docker-compose.yml must not mislead the lab. */
-import { LatticeClient } from '../../gate/cluster/client.ts';
-import { startContainerCluster } from '../../gate/cluster/containers/cluster.ts';
-import type { ContainerCluster } from '../../gate/cluster/containers/cluster.ts';
+import { LatticeClient } from '../cluster/client.ts';
+import { startContainerCluster } from '../cluster/containers/cluster.ts';
+import type { ContainerCluster } from '../cluster/containers/cluster.ts';
 import type { Death } from '../../chaos/core/cluster.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
 import { newRunId } from '../../chaos/core/run/run-directory.ts';
-import type { LatticeNode, LatticeOptions } from '../../gate/cluster/cluster.ts';
+import type { LatticeNode, LatticeOptions } from '../cluster/cluster.ts';
 
 it('keeps each name with its identity, although all slots are free', async () => {
   await withCluster({ nodes: 2 }, async (cluster) => {

@@ -9,8 +9,8 @@
 import { randomInt } from 'node:crypto';
 import type { Backend, Scenario } from 'aethel-chaos/plugin';
 import { failedIn } from '../../chaos/core/run/results.ts';
-import { SCENARIOS } from '../../gate/scenarios/index.ts';
-import { type Build, lattice } from '../../gate/target.ts';
+import { SCENARIOS } from '../scenarios/index.ts';
+import { type Build, lattice } from '../target.ts';
 import { withCheckout } from './checkout.ts';
 import { MUTANTS } from './mutants.ts';
 import { playOnce } from './play-once.ts';

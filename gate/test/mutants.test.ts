@@ -1,11 +1,11 @@
 import { newDirectory } from '../../chaos/test/support/directory.ts';
-import { PROMISES } from '../../gate/promises.ts';
-import { ALL_PAIRS } from '../../gate/pairs/scenarios.ts';
-import { GATE } from '../../gate/scenarios/index.ts';
-import { LATTICE } from '../../gate/target.ts';
+import { PROMISES } from '../promises.ts';
+import { ALL_PAIRS } from '../pairs/scenarios.ts';
+import { GATE } from '../scenarios/index.ts';
+import { LATTICE } from '../target.ts';
 import { listCheckers } from '../../chaos/core/run/judgement.ts';
 import { copyTo } from './checkout.ts';
-import { edited } from '../../gate/byzantine/edits.ts';
+import { edited } from '../byzantine/edits.ts';
 import { MUTANTS } from './mutants.ts';
 
 // sim/test checks that every edit applies and compiles.

@@ -3,7 +3,7 @@
  * or of the pairs, in a checker of the promise that it breaks. Otherwise the lab has a blind spot.
  */
 import type { Backend } from 'aethel-chaos/plugin';
-import type { PromiseId } from '../../gate/promises.ts';
+import type { PromiseId } from '../promises.ts';
 import {
   dropsAcknowledged,
   lastWriterWins,
@@ -13,7 +13,7 @@ import {
   swallowsSiblings,
 } from '../../sim/test/bugs.ts';
 import type { Changes } from './checkout.ts';
-import type { Edit } from '../../gate/byzantine/edits.ts';
+import type { Edit } from '../byzantine/edits.ts';
 
 export interface Mutant extends Changes {
   readonly name: string;

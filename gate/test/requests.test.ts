@@ -10,14 +10,14 @@ import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { FakeLattice } from '../../test/support/fake-lattice.ts';
 import { CheckerSet } from '../../chaos/core/checker.ts';
 import { seeded } from '../../chaos/core/util/seeded.ts';
-import { Bank } from '../../gate/cluster/bank.ts';
-import { LatticeClient } from '../../gate/cluster/client.ts';
-import { OBSERVED } from '../../gate/observations.ts';
-import type { Probe } from '../../gate/observations.ts';
-import { callersOf } from '../../gate/requests/callers.ts';
-import { generateRequests } from '../../gate/requests/generate.ts';
-import { Pass } from '../../gate/requests/pass.ts';
-import { REQUEST_CHECKERS } from '../../gate/requests/workload.ts';
+import { Bank } from '../cluster/bank.ts';
+import { LatticeClient } from '../cluster/client.ts';
+import { OBSERVED } from '../observations.ts';
+import type { Probe } from '../observations.ts';
+import { callersOf } from '../requests/callers.ts';
+import { generateRequests } from '../requests/generate.ts';
+import { Pass } from '../requests/pass.ts';
+import { REQUEST_CHECKERS } from '../requests/workload.ts';
 
 /** In a node, the core refuses reserved keys. */
 class Lattice extends FakeLattice {

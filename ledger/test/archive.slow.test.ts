@@ -8,7 +8,7 @@ import { idOf } from '../../gate/ledger/ops.ts';
 import type { LedgerProcess } from '../../gate/ledger/process.ts';
 import { Ledger } from '../../gate/ledger/sites.ts';
 import { LatticeClient } from '../../client/index.ts';
-import { archivedLines } from '../../ledger/archive.ts';
+import { archivedLines } from '../archive.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { checkCommand, needs } from '../../chaos/test/support/requirements.ts';
 

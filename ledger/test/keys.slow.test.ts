@@ -1,14 +1,14 @@
 /** How the ledger stores entries, checkpoints and the backlog of its archive, on one real node. */
 import { openCluster, type RealCluster } from '../../gate/cluster/open.ts';
 import { LatticeClient, LatticeError } from '../../client/index.ts';
-import { createArchiveFile } from '../../ledger/archive.ts';
-import { Chains, isBehindPage, PAGE } from '../../ledger/chains.ts';
-import { beginnings, Book, type Snapshot } from '../../ledger/core/book.ts';
-import type { Entry } from '../../ledger/core/schema.ts';
-import { oldestOf } from '../../ledger/core/state.ts';
-import { newKey } from '../../ledger/directory.ts';
-import { Keys, publicKeyOf } from '../../ledger/keys.ts';
-import { Nodes } from '../../ledger/nodes.ts';
+import { createArchiveFile } from '../archive.ts';
+import { Chains, isBehindPage, PAGE } from '../chains.ts';
+import { beginnings, Book, type Snapshot } from '../core/book.ts';
+import type { Entry } from '../core/schema.ts';
+import { oldestOf } from '../core/state.ts';
+import { newKey } from '../directory.ts';
+import { Keys, publicKeyOf } from '../keys.ts';
+import { Nodes } from '../nodes.ts';
 
 const TIME = 1_800_000_000_000;
 const RING_SIZE = 32;

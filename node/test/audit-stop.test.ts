@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { request, type IncomingMessage } from 'node:http';
 import { join } from 'node:path';
-import { checkAuditLog } from '../../node/observe/audit-check.ts';
+import { checkAuditLog } from '../observe/audit-check.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startedNode, until, type NodeProcess } from '../../test/support/node-process.ts';

@@ -1,11 +1,11 @@
 /** What an operator does with a real node is in its audit log, and the command finds out if somebody shortens it. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checkAuditLog } from '../../node/observe/audit-check.ts';
-import { AuditLog } from '../../node/observe/audit-log.ts';
+import { checkAuditLog } from '../observe/audit-check.ts';
+import { AuditLog } from '../observe/audit-log.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { runToken } from '../../node/cli/token-command.ts';
+import { runToken } from '../cli/token-command.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
 import { talk } from '../../test/support/talk.ts';

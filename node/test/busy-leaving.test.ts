@@ -1,5 +1,5 @@
 /** A simulated member leaves while the others never pause their writes, so that no roots are equal. */
-import { Leaving } from '../../node/runtime/leaving.ts';
+import { Leaving } from '../runtime/leaving.ts';
 import { startHosts } from '../../sim/cluster.ts';
 import { distantWorld } from '../../test/support/distant-world.ts';
 import { HandClock } from '../../test/support/hand-clock.ts';

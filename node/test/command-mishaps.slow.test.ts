@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { EXIT } from '../../node/errors.ts';
+import { EXIT } from '../errors.ts';
 import { testBackup } from './support/backup.ts';
 import { AFTER_OUTPUT_CLOSES, closeOutput } from './support/closed-output.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';

@@ -3,7 +3,7 @@
  */
 import { truncateSync } from 'node:fs';
 import { join } from 'node:path';
-import { StateResponse } from '../../node/http/schemas.ts';
+import { StateResponse } from '../http/schemas.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { damageValue } from './support/damage-value.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../../test/support/node-process.ts';

@@ -5,10 +5,10 @@
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
-import { memberKeyOf } from '../../node/lungs/http/member.ts';
-import type { Digest } from '../../node/protocol/ids.ts';
-import { VersionVector } from '../../node/protocol/state/version-vector.ts';
-import { encodeRequest } from '../../node/protocol/sync/codec.ts';
+import { memberKeyOf } from '../lungs/http/member.ts';
+import type { Digest } from '../protocol/ids.ts';
+import { VersionVector } from '../protocol/state/version-vector.ts';
+import { encodeRequest } from '../protocol/sync/codec.ts';
 import { CLUSTER_KEY, NodeProcess, until } from '../../test/support/node-process.ts';
 import { testIdentity } from '../../test/support/records.ts';
 import { HttpMember } from '../../test/support/http-member.ts';

@@ -1,6 +1,6 @@
 /** A whole node defers the commits of gossip. One module that waits for every commit would undo that. */
-import { CONTACT_DEFAULTS } from '../../node/protocol/contact/options.ts';
-import { GROUP_COMMIT_DEFAULTS } from '../../node/runtime/group-commit.ts';
+import { CONTACT_DEFAULTS } from '../protocol/contact/options.ts';
+import { GROUP_COMMIT_DEFAULTS } from '../runtime/group-commit.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { freePort, startedNode, until, type NodeProcess } from '../../test/support/node-process.ts';
 import { bytesOf, keyUrl, metricOf, talk } from '../../test/support/talk.ts';

@@ -5,7 +5,7 @@
 import { execFileSync } from 'node:child_process';
 import { closeSync, fstatSync, ftruncateSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { EXIT } from '../../node/errors.ts';
+import { EXIT } from '../errors.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../../test/support/node-process.ts';
 import { keyUrl, metricOf, talk } from '../../test/support/talk.ts';
 import { MOUNTS, needs } from '../../chaos/test/support/requirements.ts';

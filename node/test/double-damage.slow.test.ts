@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { StateResponse } from '../../node/http/schemas.ts';
+import { StateResponse } from '../http/schemas.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

@@ -1,9 +1,9 @@
 /** P1: an acknowledged write survives SIGKILL at any instant. Longer: `ROUNDS=200 SEED=7 npm test -- durability`. */
 import { dirname } from 'node:path';
-import { canonicalOf, keptForm, KeptRecord } from '../../node/protocol/state/kept-record.ts';
-import { decodeRecord, signRecord } from '../../node/protocol/state/record.ts';
-import { loadOrCreateIdentity } from '../../node/storage/identity.ts';
-import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
+import { canonicalOf, keptForm, KeptRecord } from '../protocol/state/kept-record.ts';
+import { decodeRecord, signRecord } from '../protocol/state/record.ts';
+import { loadOrCreateIdentity } from '../storage/identity.ts';
+import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { killRounds } from './kill-rounds.ts';
 import { integerFromEnv, itInFull, volume } from '../../chaos/test/support/volume.ts';
 

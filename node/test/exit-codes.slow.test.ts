@@ -7,7 +7,7 @@ import { AFTER_OUTPUT_CLOSES, closeOutput } from './support/closed-output.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { startedNode, type NodeProcess } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
-import { EXIT } from '../../node/errors.ts';
+import { EXIT } from '../errors.ts';
 
 const BUDGET_MS = 60_000;
 const nodes = useClosables<NodeProcess>();

@@ -9,7 +9,7 @@ import { execFileSync, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { StatusResponse } from '../../node/http/schemas.ts';
+import { StatusResponse } from '../http/schemas.ts';
 import { run } from '../../chaos/test/support/docker.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { environment, NodeProcess, until } from '../../test/support/node-process.ts';

@@ -4,11 +4,11 @@
  * refused is counted, memory stays flat, and writers are served all the while.
  */
 import { randomBytes } from 'node:crypto';
-import { memberKeyOf } from '../../node/lungs/http/member.ts';
-import type { Digest } from '../../node/protocol/ids.ts';
+import { memberKeyOf } from '../lungs/http/member.ts';
+import type { Digest } from '../protocol/ids.ts';
 import { testIdentity } from '../../test/support/records.ts';
-import { VersionVector } from '../../node/protocol/state/version-vector.ts';
-import { encodeRequest } from '../../node/protocol/sync/codec.ts';
+import { VersionVector } from '../protocol/state/version-vector.ts';
+import { encodeRequest } from '../protocol/sync/codec.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { HttpMember } from '../../test/support/http-member.ts';
 import { keyUrl, metricOf, talk } from '../../test/support/talk.ts';

@@ -4,10 +4,10 @@
  */
 import { createHash } from 'node:crypto';
 import { LatticeClient } from '../../gate/cluster/client.ts';
-import { StatusResponse } from '../../node/http/schemas.ts';
-import { memberKeyOf } from '../../node/lungs/http/member.ts';
-import { P2pLung } from '../../node/lungs/p2p/p2p-lung.ts';
-import { nodeIdOf, type NodeId } from '../../node/protocol/ids.ts';
+import { StatusResponse } from '../http/schemas.ts';
+import { memberKeyOf } from '../lungs/http/member.ts';
+import { P2pLung } from '../lungs/p2p/p2p-lung.ts';
+import { nodeIdOf, type NodeId } from '../protocol/ids.ts';
 import { beaconOf, identityFrom, realClock, silentLogger } from './contract/lung-kit.ts';
 import { CLUSTER_KEY, environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { testIdentity } from '../../test/support/records.ts';

@@ -2,8 +2,8 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createNode } from '../../node/create-node.ts';
-import { Driver } from '../../node/runtime/driver.ts';
+import { createNode } from '../create-node.ts';
+import { Driver } from '../runtime/driver.ts';
 import { environment, freePort, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 

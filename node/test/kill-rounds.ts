@@ -7,8 +7,8 @@
  * content, or that of the one request which was not answered. Keys of a batch hold both or neither.
  */
 import { join } from 'node:path';
-import { KeptRecord } from '../../node/protocol/state/kept-record.ts';
-import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
+import { KeptRecord } from '../protocol/state/kept-record.ts';
+import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { rngOf } from '../../sim/rng.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

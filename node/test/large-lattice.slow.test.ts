@@ -1,9 +1,9 @@
 /** Bounded views on real processes: twelve nodes that are told to leave the full mesh above nine (ADR 67). */
 import { isLinkedWithAll } from '../../gate/cluster/linked.ts';
 import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
-import { ofMembers } from '../../node/cli/doctor.ts';
-import { StatusResponse } from '../../node/http/schemas.ts';
-import { NEIGHBOURS_MAX } from '../../node/protocol/contact/neighbours.ts';
+import { ofMembers } from '../cli/doctor.ts';
+import { StatusResponse } from '../http/schemas.ts';
+import { NEIGHBOURS_MAX } from '../protocol/contact/neighbours.ts';
 import { environment, NodeProcess, until } from '../../test/support/node-process.ts';
 import { bytesOf, keyUrl, talk } from '../../test/support/talk.ts';
 

@@ -1,9 +1,9 @@
 /** No start and no restore holds all values of a store in memory, whatever state the store is in. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { keptForm } from '../../node/protocol/state/kept-record.ts';
-import { loadOrCreateIdentity } from '../../node/storage/identity.ts';
-import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
+import { keptForm } from '../protocol/state/kept-record.ts';
+import { loadOrCreateIdentity } from '../storage/identity.ts';
+import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { AS_IN_THE_CONTAINER, mibDuring, peakMibDuring } from './support/memory.ts';
 import { environment, freePort, NodeProcess, startedNode } from '../../test/support/node-process.ts';

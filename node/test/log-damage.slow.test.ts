@@ -1,8 +1,8 @@
 /** A real node's log of commits after damage: an honest node does not contradict itself, and says what happened. */
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { LogResponse } from '../../node/http/schemas.ts';
-import { readCheckpoint } from '../../node/protocol/state/log/checkpoint.ts';
+import { LogResponse } from '../http/schemas.ts';
+import { readCheckpoint } from '../protocol/state/log/checkpoint.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { damageLogPage } from './support/damage-log.ts';

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Arena, HONEST } from '../../gate/test/adversaries/arena.ts';
 import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
-import { memberKeyOf } from '../../node/lungs/http/member.ts';
-import type { Digest } from '../../node/protocol/ids.ts';
-import type { SignedRecord } from '../../node/protocol/state/record.ts';
-import { encodeRequest } from '../../node/protocol/sync/codec.ts';
+import { memberKeyOf } from '../lungs/http/member.ts';
+import type { Digest } from '../protocol/ids.ts';
+import type { SignedRecord } from '../protocol/state/record.ts';
+import { encodeRequest } from '../protocol/sync/codec.ts';
 import { testCommits, testIdentity, testRecord } from '../../test/support/records.ts';
 import { HttpMember } from '../../test/support/http-member.ts';
 

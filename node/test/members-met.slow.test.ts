@@ -3,7 +3,7 @@
  * written.
  */
 import { LatticeClient } from '../../gate/cluster/client.ts';
-import { StatusResponse } from '../../node/http/schemas.ts';
+import { StatusResponse } from '../http/schemas.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 

@@ -1,10 +1,10 @@
 /** P6: without the cluster's key a peer can neither read nor write through either lung. */
-import { EntriesResponse } from '../../node/http/schemas.ts';
+import { EntriesResponse } from '../http/schemas.ts';
 import { LatticeClient } from '../../gate/cluster/client.ts';
 import { poll } from '../../chaos/core/util/poll.ts';
-import type { RecordId } from '../../node/protocol/ids.ts';
-import { pathOf } from '../../node/protocol/state/merkle.ts';
-import { MerkleTrie } from '../../node/protocol/state/memory/merkle-trie.ts';
+import type { RecordId } from '../protocol/ids.ts';
+import { pathOf } from '../protocol/state/merkle.ts';
+import { MerkleTrie } from '../protocol/state/memory/merkle-trie.ts';
 import { OTHER_CLUSTER_KEY } from '../../test/support/cluster-keys.ts';
 import { CLUSTER_KEY, freePort, NodeProcess } from '../../test/support/node-process.ts';
 

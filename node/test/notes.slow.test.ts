@@ -2,9 +2,9 @@
 import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { LatticeClient } from '../../gate/cluster/client.ts';
-import { LogResponse, StateResponse } from '../../node/http/schemas.ts';
-import { doContradict, claimOfNote } from '../../node/protocol/state/log/contradiction.ts';
-import { readStateNote, type StateNote } from '../../node/protocol/state/proof/state-note.ts';
+import { LogResponse, StateResponse } from '../http/schemas.ts';
+import { doContradict, claimOfNote } from '../protocol/state/log/contradiction.ts';
+import { readStateNote, type StateNote } from '../protocol/state/proof/state-note.ts';
 import { judgeCheckpoints } from '../../scripts/checkpoints.ts';
 
 let cluster: ProcessCluster;

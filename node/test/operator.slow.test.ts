@@ -3,7 +3,7 @@
  * in a directory of its own.
  */
 import { join } from 'node:path';
-import type { StatusResponse } from '../../node/http/schemas.ts';
+import type { StatusResponse } from '../http/schemas.ts';
 import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { CLUSTER_KEY, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk, type Answer } from '../../test/support/talk.ts';

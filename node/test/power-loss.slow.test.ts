@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
+import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { rngOf } from '../../sim/rng.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { volume } from '../../chaos/test/support/volume.ts';

@@ -1,7 +1,7 @@
 /** Every kind of restore leaves a signed line in the audit log of a real node. */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { hashOf } from '../../node/observe/audit-log.ts';
+import { hashOf } from '../observe/audit-log.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { NodeProcess, startedNode, until } from '../../test/support/node-process.ts';

@@ -2,9 +2,9 @@
 import { execFile } from 'node:child_process';
 import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { TOTAL_LOST } from '../../node/storage/control-total.ts';
-import { META_KEY, openDatabase, readHeader, storedHeader } from '../../node/storage/lmdb-environment.ts';
-import { readLoss } from '../../node/storage/state-directory.ts';
+import { TOTAL_LOST } from '../storage/control-total.ts';
+import { META_KEY, openDatabase, readHeader, storedHeader } from '../storage/lmdb-environment.ts';
+import { readLoss } from '../storage/state-directory.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

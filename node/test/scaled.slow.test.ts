@@ -1,5 +1,5 @@
 /** A cluster that gets smaller on purpose keeps `w=majority`, on real processes (ADR 28). */
-import type { StatusResponse } from '../../node/http/schemas.ts';
+import type { StatusResponse } from '../http/schemas.ts';
 import { freePorts } from '../../gate/cluster/processes/free-ports.ts';
 import { environment, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

@@ -1,13 +1,13 @@
 /** The scrub over a real store with real damage. The test moves the clock. */
 import { closeSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { keptForm } from '../../node/protocol/state/kept-record.ts';
-import { Bodies } from '../../node/protocol/state/memory/bodies.ts';
-import { Replica, REPLICA_DEFAULTS } from '../../node/protocol/state/replica.ts';
-import { Step } from '../../node/protocol/step.ts';
-import { UPKEEP_DEFAULTS } from '../../node/protocol/upkeep/options.ts';
-import { Scrub } from '../../node/protocol/upkeep/scrub.ts';
-import { LmdbStorage } from '../../node/storage/lmdb-storage.ts';
+import { keptForm } from '../protocol/state/kept-record.ts';
+import { Bodies } from '../protocol/state/memory/bodies.ts';
+import { Replica, REPLICA_DEFAULTS } from '../protocol/state/replica.ts';
+import { Step } from '../protocol/step.ts';
+import { UPKEEP_DEFAULTS } from '../protocol/upkeep/options.ts';
+import { Scrub } from '../protocol/upkeep/scrub.ts';
+import { LmdbStorage } from '../storage/lmdb-storage.ts';
 import { useDirectory } from '../../chaos/test/support/directory.ts';
 import { testIdentity, testRecord } from '../../test/support/records.ts';
 

@@ -9,7 +9,7 @@ import {
   type StartedNode,
 } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
-import type { StatusResponse } from '../../node/http/schemas.ts';
+import type { StatusResponse } from '../http/schemas.ts';
 
 const BUDGET_MS = 40_000;
 const nodes = useClosables<NodeProcess>();

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { StatusResponse } from '../../node/http/schemas.ts';
+import type { StatusResponse } from '../http/schemas.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

@@ -12,8 +12,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { poll } from '../../chaos/core/util/poll.ts';
-import { SEED_BYTES } from '../../node/protocol/state/signature.ts';
-import { IDENTITY_FILE } from '../../node/storage/identity.ts';
+import { SEED_BYTES } from '../protocol/state/signature.ts';
+import { IDENTITY_FILE } from '../storage/identity.ts';
 import { CLUSTER_KEY, freePort, NodeProcess, occupy, until } from '../../test/support/node-process.ts';
 import { talk } from '../../test/support/talk.ts';
 import { FILE_MODES, needs, POSIX_SHELL } from '../../chaos/test/support/requirements.ts';

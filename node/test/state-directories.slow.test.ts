@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { isAbsolute, join } from 'node:path';
-import type { StatusResponse } from '../../node/http/schemas.ts';
+import type { StatusResponse } from '../http/schemas.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { environment, freePort, NodeProcess, until } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';

@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createNode } from '../../node/create-node.ts';
-import { HttpServer } from '../../node/http/server/server.ts';
+import { createNode } from '../create-node.ts';
+import { HttpServer } from '../http/server/server.ts';
 import { environment, freePort } from '../../test/support/node-process.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 

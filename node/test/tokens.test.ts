@@ -1,6 +1,6 @@
 /** Tokens with rights of their own, made and revoked while a node runs. */
 import { join } from 'node:path';
-import { runToken } from '../../node/cli/token-command.ts';
+import { runToken } from '../cli/token-command.ts';
 import { useClosables } from '../../test/support/closables.ts';
 import { newDirectory } from '../../chaos/test/support/directory.ts';
 import { environment, freePort, NodeProcess, startedNode, until } from '../../test/support/node-process.ts';

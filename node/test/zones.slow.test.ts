@@ -5,7 +5,7 @@ import { poll } from '../../chaos/core/util/poll.ts';
 import { startProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import type { ProcessCluster } from '../../gate/cluster/processes/cluster.ts';
 import { LatticeClient } from '../../client/index.ts';
-import { StatusResponse } from '../../node/http/schemas.ts';
+import { StatusResponse } from '../http/schemas.ts';
 import { keyUrl, talk } from '../../test/support/talk.ts';
 
 const MAIN = process.env['BUILT_NODE'] ?? '';

@@ -4,8 +4,8 @@
  *
  *     node [--import ./sim/test/plant.ts] sim/test/hunt.ts <from> <seeds>
  */
-import { draw } from '../../sim/draw.ts';
-import { run } from '../../sim/run.ts';
+import { draw } from '../draw.ts';
+import { run } from '../run.ts';
 
 export interface Caught {
   readonly seed: number;

@@ -1,12 +1,12 @@
 /** Histories of a target file's clients, for tests of its checkers. */
-import { ANY_TARGET } from '../../../chaos/compose/schema.ts';
-import type { CheckerResult } from '../../../chaos/core/checker.ts';
-import { MISMATCH, READBACK } from '../../../chaos/workloads/adapter/adapter-lines.ts';
-import { CheckerSet } from '../../../chaos/core/checker.ts';
-import type { Operation, Readback } from '../../../chaos/workloads/adapter/adapter-lines.ts';
-import type { RunClaims } from '../../../chaos/core/history/properties.ts';
-import type { Op } from '../../../chaos/core/history/op.ts';
-import { opsOf } from '../../../chaos/core/history/call.ts';
+import { ANY_TARGET } from '../../compose/schema.ts';
+import type { CheckerResult } from '../../core/checker.ts';
+import { MISMATCH, READBACK } from '../../workloads/adapter/adapter-lines.ts';
+import { CheckerSet } from '../../core/checker.ts';
+import type { Operation, Readback } from '../../workloads/adapter/adapter-lines.ts';
+import type { RunClaims } from '../../core/history/properties.ts';
+import type { Op } from '../../core/history/op.ts';
+import { opsOf } from '../../core/history/call.ts';
 
 /** @param happened each operation stands for its two lines */
 export function checked(

@@ -1,10 +1,10 @@
 /** A target of one node that needs no container engine. */
-import { pollProblem } from '../../../chaos/core/util/poll.ts';
-import { defineScenario } from '../../../chaos/core/scenario/scheduled.ts';
-import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
-import type { Adapter } from '../../../chaos/workloads/adapter/adapter-types.ts';
-import type { TargetCluster } from '../../../chaos/compose/cluster.ts';
-import { TargetFile, type Description } from '../../../chaos/compose/target.ts';
+import { pollProblem } from '../../core/util/poll.ts';
+import { defineScenario } from '../../core/scenario/scheduled.ts';
+import type { Scenario } from '../../core/scenario/scenario.ts';
+import type { Adapter } from '../../workloads/adapter/adapter-types.ts';
+import type { TargetCluster } from '../../compose/cluster.ts';
+import { TargetFile, type Description } from '../../compose/target.ts';
 
 export function briefKill(variables: object = {}): Scenario {
   return defineScenario({

@@ -1,7 +1,7 @@
 /** One checker's finding on a made-up history. */
-import { CheckerSet } from '../../../chaos/core/checker.ts';
-import type { Checker, Finding } from '../../../chaos/core/checker.ts';
-import type { Op } from '../../../chaos/core/history/op.ts';
+import { CheckerSet } from '../../core/checker.ts';
+import type { Checker, Finding } from '../../core/checker.ts';
+import type { Op } from '../../core/history/op.ts';
 
 interface Told extends Pick<Finding, 'verdict' | 'numbers' | 'promises'> {
   readonly detail: string;

@@ -1,6 +1,6 @@
 /** A small finished run, one of everything, for the tests of the reports. */
-import type { Proof, Results } from '../../../chaos/core/run/results.ts';
-import type { Timeline } from '../../../chaos/report/timeline.ts';
+import type { Proof, Results } from '../../core/run/results.ts';
+import type { Timeline } from '../../report/timeline.ts';
 
 export function sampleResults(): Results {
   return {

@@ -1,5 +1,5 @@
 /** A small schedule for tests: three nodes, and these steps. */
-import type { Schedule, ScheduledStep } from '../../../chaos/core/nemesis/schedule.ts';
+import type { Schedule, ScheduledStep } from '../../core/nemesis/schedule.ts';
 
 export const NODES = ['node1', 'node2', 'node3'];
 

@@ -1,5 +1,5 @@
 /** Adversaries that lie about signed commits and acknowledgements (ADR 30, 33). */
-import type { RealNode } from '../../../gate/cluster/open.ts';
+import type { RealNode } from '../../cluster/open.ts';
 import type { ProofDocument } from '../../../node/protocol/state/proof/proof-document.ts';
 import type { Adversary } from './adversary.ts';
 import { ViolationError, HONEST, LIARS, STATE, UnprovenError, type Arena } from './arena.ts';

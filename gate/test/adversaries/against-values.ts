@@ -1,6 +1,6 @@
 /** Adversaries that want values to vanish, or deleted ones to come back. */
-import type { Edit } from '../../../gate/byzantine/edits.ts';
-import type { RealNode } from '../../../gate/cluster/open.ts';
+import type { Edit } from '../../byzantine/edits.ts';
+import type { RealNode } from '../../cluster/open.ts';
 import type { Adversary } from './adversary.ts';
 import { copyOf, demandCheap, ViolationError, replaceState, restart, STATE, type Arena } from './arena.ts';
 

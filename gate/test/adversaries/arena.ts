@@ -3,11 +3,11 @@ import axios from 'axios';
 import type { LieName } from '../../../sim/lies/table.ts';
 import { StatusResponse } from '../../../node/http/schemas.ts';
 import { poll } from '../../../chaos/core/util/poll.ts';
-import type { ContainerCluster } from '../../../gate/cluster/containers/cluster.ts';
-import type { ProcessCluster } from '../../../gate/cluster/processes/cluster.ts';
-import type { Guest } from '../../../gate/cluster/cluster.ts';
-import type { RealNode } from '../../../gate/cluster/open.ts';
-import { TRIAL_KEYS } from '../../../gate/cluster/trial-keys.ts';
+import type { ContainerCluster } from '../../cluster/containers/cluster.ts';
+import type { ProcessCluster } from '../../cluster/processes/cluster.ts';
+import type { Guest } from '../../cluster/cluster.ts';
+import type { RealNode } from '../../cluster/open.ts';
+import { TRIAL_KEYS } from '../../cluster/trial-keys.ts';
 import type { Operator } from './operator.ts';
 
 export const HONEST = 3;

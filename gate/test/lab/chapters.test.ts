@@ -2,7 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { newDirectory } from '../../../chaos/test/support/directory.ts';
-import { LATTICE } from '../../../gate/target.ts';
+import { LATTICE } from '../../target.ts';
 import { judgeAgain } from '../../../chaos/pack/judge-again.ts';
 import { renderGateOutcome } from '../../../chaos/report/gate-outcome.ts';
 import { runAndReport } from '../../../chaos/report/write.ts';

@@ -1,18 +1,18 @@
 import { CheckerSet } from '../../../chaos/core/checker.ts';
 import { limits } from '../../../chaos/core/limits.ts';
-import { honestRoot } from '../../../gate/store/checkers/honest-root.ts';
-import { startSimulatedCluster } from '../../../gate/cluster/simulated/cluster.ts';
+import { honestRoot } from '../../store/checkers/honest-root.ts';
+import { startSimulatedCluster } from '../../cluster/simulated/cluster.ts';
 import { NodeStartError } from '../../../chaos/core/cluster.ts';
 import type { Cluster } from '../../../chaos/core/cluster.ts';
-import { withFaults } from '../../../gate/cluster/open.ts';
-import type { OpenedCluster } from '../../../gate/cluster/open.ts';
+import { withFaults } from '../../cluster/open.ts';
+import type { OpenedCluster } from '../../cluster/open.ts';
 import type { Evidence, Fault } from '../../../chaos/core/fault.ts';
 import { isolate } from '../../../chaos/core/grudges.ts';
 import { History } from '../../../chaos/core/history/history.ts';
 import { LimitExceededError, ScenarioUnsupportedError } from '../../../chaos/core/lab.ts';
 import type { Time } from '../../../chaos/core/util/time.ts';
 import { seeded } from '../../../chaos/core/util/seeded.ts';
-import { LATTICE } from '../../../gate/target.ts';
+import { LATTICE } from '../../target.ts';
 import { runClients } from '../../../chaos/core/workload.ts';
 import type { WorkloadClients } from '../../../chaos/core/workload.ts';
 import { Secrets } from '../../../chaos/core/util/secrets.ts';
@@ -22,7 +22,7 @@ import type { ScheduledStep } from '../../../chaos/core/nemesis/schedule.ts';
 import { NODES, scheduleOf } from '../../../chaos/test/support/small-schedule.ts';
 import type { Op } from '../../../chaos/core/history/op.ts';
 import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
-import { OBSERVED } from '../../../gate/observations.ts';
+import { OBSERVED } from '../../observations.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
 
 function kill(id: number, at: number, holdMs: number): ScheduledStep {

@@ -2,13 +2,13 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import fc from 'fast-check';
-import { LATTICE_SCHEMA } from '../../../gate/schema.ts';
+import { LATTICE_SCHEMA } from '../../schema.ts';
 import { listCheckers } from '../../../chaos/core/run/judgement.ts';
 import { verbsOf } from '../../../chaos/core/scenario/verbs.ts';
 import { BadFileError } from '../../../chaos/core/util/files.ts';
 import { Schedule, withLeader } from '../../../chaos/core/nemesis/schedule.ts';
 import { ScenarioUnsupportedError } from '../../../chaos/core/lab.ts';
-import { readOwnScenario, SCENARIOS } from '../../../gate/scenarios/index.ts';
+import { readOwnScenario, SCENARIOS } from '../../scenarios/index.ts';
 import { getNamedNodes } from '../../../chaos/core/fault-spec.ts';
 import type { Scenario } from '../../../chaos/core/scenario/scenario.ts';
 

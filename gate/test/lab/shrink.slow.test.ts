@@ -1,7 +1,7 @@
 import type { Checker } from '../../../chaos/core/checker.ts';
 import { createFinding } from '../../../chaos/core/checker.ts';
 import { isolate } from '../../../chaos/core/grudges.ts';
-import { LATTICE } from '../../../gate/target.ts';
+import { LATTICE } from '../../target.ts';
 import { NODES, scheduleOf } from '../../../chaos/test/support/small-schedule.ts';
 import { run } from '../../../chaos/core/run/run.ts';
 import { shrinkRun } from '../../../chaos/core/search/shrink-run.ts';

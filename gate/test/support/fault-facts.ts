@@ -2,7 +2,7 @@
 import type { FaultFacts } from '../../../chaos/core/fault-kind.ts';
 import { factsOf } from '../../../chaos/core/fault-kind.ts';
 import type { FaultSpec } from '../../../chaos/core/fault-spec.ts';
-import { LATTICE_FAULTS } from '../../../gate/faults/index.ts';
+import { LATTICE_FAULTS } from '../../faults/index.ts';
 
 export function faultFacts(spec: FaultSpec, nodes = spec.nodes ?? []): FaultFacts {
   return { ...factsOf(LATTICE_FAULTS, spec, []), nodes };
