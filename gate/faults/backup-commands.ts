@@ -3,8 +3,10 @@
  * `restore-backup` later replaces the store with that backup. The built-in `restore` copies files instead, which the
  * node cannot notice.
  */
-import { killFault, createFaultPerNode, extendFault, StepFault } from 'aethel-chaos/plugin';
+import { killFault, createFaultPerNode, extendFault, FaultError, StepFault } from 'aethel-chaos/plugin';
 import type { EvidenceCheck, FaultKind, NodesSpec } from 'aethel-chaos/plugin';
+import { getErrorMessage } from '../util/errors.ts';
+import { poll } from '../util/poll.ts';
 import type { OwnCluster } from './own-cluster.ts';
 import { whyNotOwn } from './own-cluster.ts';
 
@@ -13,6 +15,8 @@ type OwnNode = OwnCluster['nodes'][number];
 /** The file lies in the state directory. A `wipe` spares files with this prefix. */
 const BACKUP_FILE = '.lab-backup.aethel';
 const STORE_CHECKSUM = 'cksum <store/data.mdb';
+const OTHER_BACKUP = 'Another backup of this node is under way';
+const OTHER_BACKUP_WAIT = { everyMs: 250, budgetMs: 10_000 };
 
 export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
   name: 'save-backup',
@@ -54,13 +58,28 @@ function createBackupStep(node: OwnNode): StepFault {
     name: 'save-backup',
     means: `aethel backup at ${node.name}`,
     inject: async () => {
-      await node.runCommand(['backup', getBackupPath(node)]);
+      await saveBackupWhenFree(node);
       checks.push({ claim: `${node.name} has a verified backup`, holds: true });
     },
     inForce: async () => checks,
     lift: async () => undefined,
     healed: async () => checks,
   });
+}
+
+/** A node sends one backup at a time, and the gate's generated requests fetch backups too. */
+async function saveBackupWhenFree(node: OwnNode): Promise<void> {
+  const trySaving = async (): Promise<true | null> => {
+    try {
+      await node.runCommand(['backup', getBackupPath(node)]);
+      return true;
+    } catch (error) {
+      if (getErrorMessage(error).includes(OTHER_BACKUP)) return null;
+      throw error;
+    }
+  };
+  if ((await poll(trySaving, OTHER_BACKUP_WAIT)) === null)
+    throw new FaultError(`${node.name}: ${OTHER_BACKUP}`);
 }
 
 async function restoreStore(node: OwnNode): Promise<readonly EvidenceCheck[]> {
