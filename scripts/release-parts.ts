@@ -17,7 +17,6 @@ import { connectEngine } from '../chaos/backends/docker/engine.ts';
 import { baseImage, buildOnBase, inspectImage } from '../chaos/backends/docker/image.ts';
 import client from '../client/package.json' with { type: 'json' };
 import nodeManifest from '../node/package.json' with { type: 'json' };
-import node from '../node/package.json' with { type: 'json' };
 import project from '../package.json' with { type: 'json' };
 import { packLab } from './build-lab.ts';
 import { compile, copyPages, npmPack, ROOT, run, writeJson, type Job } from './packing.ts';
@@ -62,7 +61,7 @@ async function packNode(job: Job): Promise<void> {
     .toSorted()
     .map((file) => JSON.parse(readFileSync(inside(file), 'utf8')) as { name: string; version: string });
   await npmPack(job, {
-    ...node.publishConfig,
+    ...nodeManifest.publishConfig,
     // The bundled native packages fit only the machine of this build.
     os: [process.platform],
     cpu: [process.arch],

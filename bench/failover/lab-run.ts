@@ -11,7 +11,7 @@ export interface LabRunOptions extends Pick<RunOptions, 'backend' | 'listener' |
   readonly build: Build;
   /** As in a scenario file. */
   readonly steps: readonly object[];
-  /** How often the steps are repeated. The victims differ each time. */
+  /** How often the steps are repeated. Each round draws its victim anew, so a node may be hit twice in a row. */
   readonly rounds: number;
 }
 
@@ -25,7 +25,7 @@ export const NODE_COUNT = 5;
 /** Silently drops the libp2p port of one node, in both directions. */
 export const BLACK_HOLE = { isolate: 'one', ports: ['p2p'], after: '1s', for: '3s' };
 
-/** These intervals are the errors of the times. They are shorter than the gate's, which spares the processor. */
+/** A time can be too long by one polling interval, so polls are faster than in the gate, and other calls rarer. */
 const SETTINGS = {
   'status-every': '50ms',
   clients: { facts: { writeEveryMs: 250, readEveryMs: 10 }, scriptEveryMs: 5_000, operationEveryMs: 500 },

@@ -12,7 +12,8 @@ import type { LabBackend } from '../core/cluster.ts';
 import { PROGRAM } from '../core/util/program.ts';
 import { SIGNING_KEY_FILE } from '../pack/key.ts';
 
-const BUILT_IN_VARIANTS = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore' }).variantNames;
+/** What `explore` draws for a target without faults of its own. */
+export const BUILT_IN_VARIANTS = new FaultGenerator(BUILT_IN_FAULTS, { purpose: 'explore' }).variantNames;
 
 const OPTIONS = {
   cluster: new Option(

@@ -14,7 +14,7 @@ import type {
 } from './command-options.ts';
 import { connectEngine } from '../backends/docker/engine.ts';
 import { checkVariantNames, explore } from '../explore/command.ts';
-import { BUILT_IN_FAULTS } from '../faults/index.ts';
+import { BUILT_IN_VARIANTS } from './cli.ts';
 import { diagnose } from './machine-check.ts';
 import { clean } from './clean.ts';
 import { packEvidence, performVerify } from '../pack/commands.ts';
@@ -181,8 +181,8 @@ function entriesOf({ gate, scenarios }: Target): readonly GateEntry[] {
 async function performExplore(command: ExploreCommand, signal: AbortSignal): Promise<number> {
   const options = { ...command, ...optionsOf(command.results, signal) };
   if (command.target === undefined) {
-    // A slip must not cost the start of a project.
-    checkVariantNames(command.kinds, BUILT_IN_FAULTS);
+    // Drafting starts the project and writes files, so a misspelt name is refused first.
+    checkVariantNames(command.kinds, BUILT_IN_VARIANTS);
     options.target = await drafted(options);
   }
   const { exitCode, explored } = await explore(await targetOf(options, readCheckedTarget), options);

@@ -61,7 +61,7 @@ export async function explore(
   const { nodes, seed, signal, progress } = options;
   const { frame, checkers } = frameOf(target, options);
   const generator = new FaultGenerator(target.faults, { purpose: 'explore', peerPorts: target.peerPorts });
-  checkVariantNames(options.kinds, target.faults);
+  checkVariantNames(options.kinds, generator.variantNames);
 
   const parse = (steps: readonly DrawnFault[], own: number): Scenario =>
     target.parse(toScenarioFields('explored', toScript(steps, own, generator), frame), {
@@ -123,9 +123,8 @@ export async function explore(
   return { exitCode: EXIT_CODES[explored.verdict], explored };
 }
 
-/** @throws UsageError if `explore` does not draw one of these variants */
-export function checkVariantNames(names: ExploreOptions['kinds'], faults: Target['faults']): void {
-  const { variantNames } = new FaultGenerator(faults, { purpose: 'explore' });
+/** @throws UsageError if one of the names is not among the variants */
+export function checkVariantNames(names: ExploreOptions['kinds'], variantNames: readonly string[]): void {
   const unknownName = names?.find((name) => !variantNames.includes(name));
   if (unknownName !== undefined)
     throw new UsageError(`--faults takes ${variantNames.join(', ')}, but not ${unknownName}`);

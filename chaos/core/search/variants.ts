@@ -12,7 +12,7 @@ interface Variant {
   /** The options of its step. */
   readonly fields?: object;
   /**
-   * Variants with a lower rank are tried first, in case the time runs out. The built-in ranks go from 1 to 20, by how
+   * Variants with a lower rank are tried first, in case the time runs out. The built-in ranks go from 1 to 14, by how
    * often a variant has broken other systems. Default: after all variants that have a rank.
    */
   readonly rank?: number;
