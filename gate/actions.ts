@@ -16,7 +16,7 @@ import { rollBack } from './store/rollback.ts';
 interface Action {
   readonly fields: z.ZodRawShape;
   /** why this cluster cannot play it; null: it can */
-  whyNot?(cluster: Context['cluster']): string | null;
+  findUnsupportedReason?(cluster: Context['cluster']): string | null;
 
   /** Called for all nodes of the step at once. */
   perform(
@@ -67,7 +67,7 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   /** somebody without the cluster's key tries both lungs of the node */
   intrude: {
     fields: {},
-    whyNot: whyNoPorts,
+    findUnsupportedReason: whyNoPorts,
     perform: (context, member) => {
       context.progress(`an intruder at ${member.node.name}`);
       return intrude(context, member);
@@ -76,13 +76,13 @@ const ACTIONS: Readonly<Record<string, Action>> = {
   /** an operator makes a backup through the node, and rolls the cluster back to it */
   'roll-back': {
     fields: {},
-    whyNot: (cluster) => whyNotOwn({ kind: 'roll-back' }, cluster),
+    findUnsupportedReason: (cluster) => whyNotOwn({ kind: 'roll-back' }, cluster),
     perform: rollBack,
   },
   /** an operator revokes a token that has streams open at the node */
   'revoke-token': {
     fields: {},
-    whyNot: (cluster) =>
+    findUnsupportedReason: (cluster) =>
       whyNotOwn({ kind: 'revoke-token' }, cluster) ?? (cluster.bank ? null : 'it needs `setup: bank`'),
     perform: revokeToken,
   },
@@ -91,9 +91,9 @@ const ACTIONS: Readonly<Record<string, Action>> = {
 export const actionsWorkload: TargetWorkload = {
   name: 'actions',
   actions: ACTIONS,
-  checkers: () => [],
+  createCheckers: () => [],
   open: (lab, schedule) => ({
-    action({ action, nodes, fields }) {
+    findAction({ action, nodes, fields }) {
       const own = Object.hasOwn(ACTIONS, action) ? ACTIONS[action] : undefined;
       if (own === undefined) return null;
       const context = contextOf(lab, schedule);
@@ -101,9 +101,9 @@ export const actionsWorkload: TargetWorkload = {
       const missing = nodes.filter((node) => !names.includes(node)).join(', ');
       const members = context.members.filter(({ node }) => nodes.includes(node.name));
       return {
-        whyNot:
+        findUnsupportedReason:
           missing === ''
-            ? (own.whyNot?.(context.cluster) ?? null)
+            ? (own.findUnsupportedReason?.(context.cluster) ?? null)
             : `there is no ${missing}; the nodes are ${names.join(', ')}`,
         perform: async (hold) =>
           void (await Promise.all(members.map((one) => own.perform(context, one, fields, hold)))),

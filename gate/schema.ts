@@ -21,7 +21,7 @@ const MONITORING_EVENTS = [
 ];
 
 export const LATTICE_SCHEMA: TargetSchema = {
-  layout: (count) => {
+  createLayout: (count) => {
     const nodes = Array.from({ length: count ?? NODES }, (_, i) => `node${i + 1}`);
     return { nodes, servers: nodes, services: new Map(), ports: ['p2p', 'http'] };
   },

@@ -23,7 +23,7 @@ const swarmHolds: Checker = {
     const seen: InferOp<typeof OBSERVED.swarm>['value'][] = [];
     return {
       add: (op) => void (OBSERVED.swarm.is(op) && seen.push(op.value)),
-      verdict() {
+      evaluate() {
         const failed = seen.flatMap((one) => one.failed);
         const seeds = seen.reduce((sum, one) => sum + one.seeds, 0);
         const violations = failed.map(({ seed, text }) => ({
@@ -45,9 +45,9 @@ export const swarmWorkload: TargetWorkload = {
   name: 'swarm',
   claims: { swarm: Claim },
   actions: { swarm: { fields: { seeds: Seeds } } },
-  checkers: (claims) => ('swarm' in claims ? [swarmHolds] : []),
+  createCheckers: (claims) => ('swarm' in claims ? [swarmHolds] : []),
   open: ({ time, history, progress, signal }, { seed }) => ({
-    action({ action, fields }) {
+    findAction({ action, fields }) {
       if (action !== 'swarm') return null;
       const perform = async (): Promise<void> => {
         const seeds = Seeds.parse(fields['seeds']);
@@ -66,7 +66,10 @@ export const swarmWorkload: TargetWorkload = {
         }));
         history.add(OBSERVED.swarm.op({ seeds: results.length, failed: told }));
       };
-      return { whyNot: time instanceof VirtualTime ? null : 'it would starve real nodes', perform };
+      return {
+        findUnsupportedReason: time instanceof VirtualTime ? null : 'it would starve real nodes',
+        perform,
+      };
     },
   }),
 };

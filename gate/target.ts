@@ -25,19 +25,19 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     hasFixedGate: true,
     // The gate's own checkers and timelines explain a failure.
     omitsDiagnosis: true,
-    environment: (backend, images) => describeEnvironment(backend, images, CHECKOUT),
+    describeEnvironment: (backend, images) => describeEnvironment(backend, images, CHECKOUT),
     title: 'Aethel Lattice',
     properties: Object.keys(PROMISES),
     promises: PROMISES,
-    budgetsSay:
+    budgetsDescription:
       'Without --strict-timing, real nodes fail beyond three times a budget. Waiting for a processor does not count.',
     gate: GATE,
     scenarios: SCENARIOS,
     backends: ['containers', 'processes', 'simulated'],
     nodesMin: 3,
-    peerPorts: LATTICE_SCHEMA.layout(null).ports,
+    peerPorts: LATTICE_SCHEMA.createLayout(null).ports,
     // A round gives at least one sample of each time. The simulator is always exact.
-    strictRounds: (scenario, backend) =>
+    countStrictRounds: (scenario, backend) =>
       backend !== 'simulated' && listCheckers(LATTICE_SCHEMA, scenario).includes(budgets)
         ? STRICT_SAMPLES
         : 1,
@@ -52,7 +52,7 @@ export function lattice({ ledger, ...build }: Build = {}): Target {
     parse: (source, { file, nodes }) => readOwnScenario(file, nodes, source),
     open: async ({ backend, nodes, schedule, preparation, ...options }) => {
       const prepare = latticePreparationFor(preparation.faults);
-      const count = LATTICE_SCHEMA.layout(nodes).nodes.length;
+      const count = LATTICE_SCHEMA.createLayout(nodes).nodes.length;
       const { seed } = schedule;
       const { setup, limits } = Settings.parse(schedule.settings);
       const cluster = await openCluster(backend, {

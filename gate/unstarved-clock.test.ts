@@ -53,7 +53,7 @@ it('lets a wait count only sampled time, and end on a machine that stays starved
   let now = 0;
   const time = { ...MACHINE_TIME, now: () => now };
   const history = new History(null);
-  history.goBy(time);
+  history.useClock(time);
   const clock = clockOf(starved(0, 2_000, 0.5));
   const stopwatch = clock.stopwatch({ history, time });
   now = 3_000;

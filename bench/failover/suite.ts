@@ -82,7 +82,7 @@ async function measureFaults(nodes: Nodes, rounds: number, context: Context): Pr
 
 async function measureGossip(nodes: Nodes, context: Context): Promise<readonly Row[]> {
   context.progress('writes without a fault');
-  const timeline = new TimelineBuilder(LATTICE.layout(NODE_COUNT).nodes, LATTICE.workloads);
+  const timeline = new TimelineBuilder(LATTICE.createLayout(NODE_COUNT).nodes, LATTICE.workloads);
   let from = Infinity;
   const act: LabRunOptions['act'] = async ({ lab: { history, time, signal } }) => {
     from = history.now() + WARM_UP_MS;

@@ -33,7 +33,7 @@ export async function startContainers({
       start: () => (i < cluster.nodes.length ? node().start() : cluster.grow()),
       kill: () => node().kill(),
       cpuMs: () => node().cpuMs(),
-      procStatus: () => node().inside(NODE_STATUS),
+      procStatus: () => node().runInside(NODE_STATUS),
     };
   });
   return {

@@ -203,7 +203,7 @@ interface LinkStep {
   /**
    * and close the connection
    */
-  readonly lose?: 'request' | 'answer' | 'half-answer';
+  readonly lose?: 'request' | 'response' | 'half-response';
   /**
    * holds the request, or its answer
    */
@@ -219,7 +219,7 @@ interface LinkStep {
   /**
    * one direction; default: both. For delay and status: before (default) or after the server has acted
    */
-  readonly on?: 'request' | 'answer';
+  readonly on?: 'request' | 'response';
   /**
    * only requests whose first 8 KiB match this regular expression
    */

@@ -10,7 +10,7 @@ import { createBirpc } from 'birpc';
 import type { BirpcReturn } from 'birpc';
 import { whyNodeIsTooOld } from '../core/util/program.ts';
 import { hostOf, UNENDED } from '../workloads/custom/host.ts';
-import type { Invocation, Invoke, Returned } from '../workloads/custom/host.ts';
+import type { Invocation, Invoke, InvocationResult } from '../workloads/custom/host.ts';
 import type { Extensions, NodeHandle } from '../workloads/custom/types.ts';
 import { RPC_OPTIONS } from './protocol.ts';
 import type { Commands, ProcessCommands, TestFunctions } from './protocol.ts';
@@ -38,7 +38,7 @@ export class LabRun {
     extensions: Extensions,
   ) {
     const functions = { ...extensions, predicates: this.predicates };
-    this.invoke = hostOf(functions, (name) => this.handleOf(name));
+    this.invoke = hostOf(functions, (name) => this.createNodeHandle(name));
     this.progress = progress;
     this.#process = process;
     this.#isShared = isShared;
@@ -51,7 +51,7 @@ export class LabRun {
       ? this.#process.call(command, ...args)
       : Promise.reject(new Error('the lab is closed'));
 
-  handleOf(name: string): NodeHandle {
+  createNodeHandle(name: string): NodeHandle {
     return {
       name,
       endpoint: (role) => this.call('endpoint', name, role ?? null),
@@ -155,7 +155,7 @@ export class LabProcess {
     }
   }
 
-  async #invoke(id: number, invocation: Invocation): Promise<Returned> {
+  async #invoke(id: number, invocation: Invocation): Promise<InvocationResult> {
     const cancellation = new AbortController();
     this.#callbacks.set(id, cancellation);
     const returned = await this.run?.invoke(invocation, cancellation.signal);

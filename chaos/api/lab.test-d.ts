@@ -10,10 +10,10 @@ await lab.inject({ kil: 'db', precent: 'lots' });
 // @ts-expect-error A fault that a test injects lasts until the test heals it.
 await lab.inject({ kill: 'db', for: '1s' });
 // @ts-expect-error
-await lab.play([{ maintenance: 'db' }]);
+await lab.run([{ maintenance: 'db' }]);
 
 const extended = await Lab.compose('compose.yml').fault('maintenance', maintenance).seed(1).start();
-await extended.play([{ maintenance: 'db', for: '1s' }, { kill: 'db' }]);
+await extended.run([{ maintenance: 'db', for: '1s' }, { kill: 'db' }]);
 // @ts-expect-error
 await extended.inject({ maintenence: 'db' });
 

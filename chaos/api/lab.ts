@@ -100,7 +100,7 @@ export class Lab<Own = never> implements AsyncDisposable {
     this.#builder = builder;
     this.seed = seed;
     this.nodes = nodes.map((name): LabNode => ({
-      ...run.handleOf(name),
+      ...run.createNodeHandle(name),
       lab: this,
       status: (wanted) => run.call('status', name, wanted ?? null),
     })) as [LabNode, ...LabNode[]];
@@ -183,8 +183,8 @@ export class Lab<Own = never> implements AsyncDisposable {
   }
 
   /** Plays steps at their times, as in a scenario file. Resolves after the recovery from the last one. */
-  play(steps: readonly Step<Own>[]): Promise<void> {
-    return this.#run.call('play', steps);
+  run(steps: readonly Step<Own>[]): Promise<void> {
+    return this.#run.call('run', steps);
   }
 
   /**
@@ -246,7 +246,7 @@ export class LabBuilder<Own = never> {
     return this.#extended('checks', name, check);
   }
 
-  /** Adds a kind of fault, for `lab.inject({ [name]: 'db' })` and `lab.play`. */
+  /** Adds a kind of fault, for `lab.inject({ [name]: 'db' })` and `lab.run`. */
   fault<Name extends string>(
     name: Name,
     fault: CustomFault,

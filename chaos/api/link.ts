@@ -2,10 +2,10 @@
 import type { UncheckedStep } from './protocol.ts';
 import type { Duration } from './step-values.ts';
 
-/** `request`: from the client to the server. `answer`: back. */
+/** `request`: from the client to the server. `response`: back. */
 type LinkDirection = {
   /** default: both */
-  readonly on?: 'request' | 'answer';
+  readonly on?: 'request' | 'response';
 };
 
 /** Which requests a fault hits. A request is what the client sends in one piece; its answer is what comes back next. */
@@ -18,7 +18,7 @@ export interface RequestMatcher {
   readonly first?: number | 'all';
 }
 
-/** `request` (default): before the server has acted. `answer`: afterwards. */
+/** `request` (default): before the server has acted. `response`: afterwards. */
 type RequestFaultOptions = LinkDirection & RequestMatcher;
 
 /** Each method resolves when its fault is in force. `heal` of that throws unless it has hit traffic. */
@@ -76,13 +76,18 @@ export class Link<Handle> {
   }
 
   /** The server acts, and the connection is closed in place of its answer. */
-  loseAnswer(aim: RequestMatcher = {}): Promise<Handle> {
-    return this.#aimed({ lose: 'answer' }, aim);
+  loseResponse(aim: RequestMatcher = {}): Promise<Handle> {
+    return this.#aimed({ lose: 'response' }, aim);
+  }
+
+  /** @deprecated Use `loseResponse`. This name keeps tests that were written for 2.0 running. */
+  loseAnswer(matcher: RequestMatcher = {}): Promise<Handle> {
+    return this.loseResponse(matcher);
   }
 
   /** The connection is closed in the middle of the answer. */
-  halfAnswer(aim: RequestMatcher = {}): Promise<Handle> {
-    return this.#aimed({ lose: 'half-answer' }, aim);
+  truncateResponse(aim: RequestMatcher = {}): Promise<Handle> {
+    return this.#aimed({ lose: 'half-response' }, aim);
   }
 
   /** Holds the request or its answer, at most until the heal. */

@@ -1,6 +1,6 @@
 /** What a test and its lab's process (../session) say to each other, as JSON over Node's IPC channel. */
 import { isNativeError } from 'node:util/types';
-import type { Invocation, Outline, Returned } from '../workloads/custom/host.ts';
+import type { Invocation, Outline, InvocationResult } from '../workloads/custom/host.ts';
 import type { Claims, Fields, LabResult, Plugin, SweepOptions, SweepResult, TargetFields } from './types.ts';
 
 const ERROR_KEY = '$aethelError';
@@ -35,7 +35,7 @@ export interface Commands {
   sweep(request: Request, choices: SweepOptions): Promise<SweepResult>;
   inject(step: UncheckedStep): Promise<{ readonly id: number; readonly nodes: readonly string[] }>;
   heal(id: number): Promise<void>;
-  play(steps: readonly UncheckedStep[]): Promise<void>;
+  run(steps: readonly UncheckedStep[]): Promise<void>;
   leader(): Promise<string | null>;
   status(
     node: string,
@@ -63,7 +63,7 @@ export interface ProcessCommands {
 export interface TestFunctions {
   reportProgress(line: string): void;
   /** Calls a function of the test. `id` names this call for `cancel`. */
-  invoke(id: number, invocation: Invocation): Promise<Returned>;
+  invoke(id: number, invocation: Invocation): Promise<InvocationResult>;
   /** The lab no longer waits for this call. */
   cancel(id: number): void;
 }

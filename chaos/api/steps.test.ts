@@ -7,7 +7,7 @@ import type { Step } from './index.ts';
 const TARGET = {
   ...ANY_TARGET,
   faults: BUILT_IN_FAULTS,
-  layout: () => ({ nodes: ['db', 'api'], servers: ['api'], services: new Map(), ports: ['sql'] }),
+  createLayout: () => ({ nodes: ['db', 'api'], servers: ['api'], services: new Map(), ports: ['sql'] }),
 };
 
 it.each<Step>([

@@ -24,7 +24,7 @@ export class Reaper {
   }
 
   /** @param subject the run's id, or the directory of a process cluster */
-  static over(backend: 'containers' | 'processes', subject: string): Reaper {
+  static start(backend: 'containers' | 'processes', subject: string): Reaper {
     const child = spawn(process.execPath, [PROGRAM, backend, subject], {
       detached: true,
       stdio: ['pipe', 'ignore', 'ignore'],

@@ -16,11 +16,13 @@ const SCRIPTS: Readonly<Record<StateChange, string>> = {
 };
 
 export async function changeFiles(
-  node: Required<Pick<ClusterNode, 'onState'>>,
+  node: Required<Pick<ClusterNode, 'runInStateDirectory'>>,
   change: StateChange,
 ): Promise<StateChecksums> {
   const print = 'echo "$before,$(sum),$(cat .lab-sum 2>/dev/null)"';
-  const output = await node.onState([FUNCTIONS, 'before=$(sum)', SCRIPTS[change], FLUSH, print].join('\n'));
+  const output = await node.runInStateDirectory(
+    [FUNCTIONS, 'before=$(sum)', SCRIPTS[change], FLUSH, print].join('\n'),
+  );
   const [before = '', after = '', backup = ''] = (output.split('\n').at(-1) ?? '').split(',');
   return { before, after, backup };
 }

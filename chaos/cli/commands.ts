@@ -96,7 +96,7 @@ async function targetOf(
     throw new UsageError(`this target runs only with --cluster ${backends.join(' or ')}`);
   if ((nodes ?? nodesMin) < nodesMin)
     throw new UsageError(`--nodes must be at least ${nodesMin}, not ${nodes}`);
-  if (strictTiming === true && target.strictRounds === undefined)
+  if (strictTiming === true && target.countStrictRounds === undefined)
     throw new UsageError('this target has no time budgets; leave out --strict-timing');
   return target;
 }
@@ -153,7 +153,7 @@ async function performRun(command: RunCommand, target: Target, signal: AbortSign
 function gateOptionsOf(command: GateCommand | RunCommand, target: Target, signal: AbortSignal): GateOptions {
   const resultsIn = path.resolve(command.results);
   const roundsOf: GateOptions['roundsOf'] = (scenario) =>
-    (command.strictTiming && target.strictRounds?.(scenario, command.backend)) || 1;
+    (command.strictTiming && target.countStrictRounds?.(scenario, command.backend)) || 1;
   return { ...command, target, signal, resultsIn, roundsOf };
 }
 

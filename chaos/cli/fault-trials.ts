@@ -79,7 +79,7 @@ export async function tryFaults(
 
     for (const kind of BUILT_IN_FAULTS) {
       signal.throwIfAborted();
-      const { supports } = createInjector([kind], cluster);
+      const { findUnsupportedReason: supports } = createInjector([kind], cluster);
       const examples = examplesOf([kind], LAYOUT).map(({ spec }) => spec);
       const spec = examples.find((example) => supports(example) === null);
       if (spec === undefined) {
@@ -122,7 +122,7 @@ async function waitUntilReady(cluster: TargetCluster): Promise<void> {
 
 /** @throws unless the fault proves both its effect and its end, and the service then responds again */
 async function injectAndHeal(kind: FaultKind, spec: FaultSpec, cluster: TargetCluster): Promise<string> {
-  const fault = createInjector([kind], cluster).fault(spec);
+  const fault = createInjector([kind], cluster).createFault(spec);
   await fault.inject();
   const unprovenEffect = await pollProblem(
     async () => findFalseClaim(await fault.evidence()),

@@ -27,7 +27,8 @@ export async function lacksInContainer(container: Container): Promise<Lacks> {
       () => true,
       () => false,
     );
-  if (!(await has('/bin/sh'))) return { hog: 'its image has no shell', clock: 'its image has no shell' };
+  if (!(await has('/bin/sh')))
+    return { startCpuHogs: 'its image has no shell', clock: 'its image has no shell' };
   for (const file of GLIBCS) if (await has(file)) return {};
   return { clock: 'its image is neither Debian 12, Ubuntu 22.04 nor a later one' };
 }

@@ -20,10 +20,10 @@ const LATE_SUCCESS_LIMIT_MS = 10_000;
 const OVERWRITE_LIMIT_MS = 10_000;
 const LOOK_EVERY_MS = 200;
 
-/** @param whyNot see `adapterChecks` */
-export function adapterWorkload(whyNot?: (claim: string) => string | null): TargetWorkload {
+/** @param findUnsupportedReason see `adapterChecks` */
+export function adapterWorkload(findUnsupportedReason?: (claim: string) => string | null): TargetWorkload {
   return {
-    ...adapterChecks(whyNot),
+    ...adapterChecks(findUnsupportedReason),
     open: (lab, schedule) =>
       clientsOf(
         lab,

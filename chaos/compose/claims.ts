@@ -21,7 +21,7 @@ export const RECOVERY_CHECKS: TargetWorkload = {
     recovery: Budget.describe('longest time from the end of a fault until all nodes are ready and serve'),
   },
   // `recovery` judges every run; its claim only adds a budget.
-  checkers: (claims) => {
+  createCheckers: (claims) => {
     const outageMs = findBudgetMs(claims, 'availability');
     return [
       ...(outageMs === null ? [] : [availability(outageMs)]),
@@ -41,7 +41,7 @@ const needed: Checker = {
     let names: readonly string[] = [];
     return {
       add: (op) => void (UNNEEDED.is(op) && (names = op.value)),
-      verdict: () =>
+      evaluate: () =>
         names.length === 0
           ? createFinding([], 'no fault hit only services that the calls left alone')
           : createUnknownFinding(
@@ -56,19 +56,25 @@ const needed: Checker = {
 export const NEEDED_CHECKS: TargetWorkload = {
   name: 'needed',
   claims: { needed: z.boolean().optional().describe('each fault hits a service that the calls need') },
-  checkers: (claims) => ('needed' in claims ? [needed] : []),
+  createCheckers: (claims) => ('needed' in claims ? [needed] : []),
   open: () => null,
 };
 
-/** The adapter's workload, without its clients. @param whyNot why the target cannot test a claim; null: it can */
-export function adapterChecks(whyNot = (_claim: string): string | null => null): TargetWorkload {
+/**
+ * Creates the adapter's workload, without its clients.
+ *
+ * @param findUnsupportedReason returns why the target cannot test a claim, or null if it can
+ */
+export function adapterChecks(
+  findUnsupportedReason = (_claim: string): string | null => null,
+): TargetWorkload {
   const schemaOf = (problem: string | null) =>
     (problem === null ? z.boolean() : z.literal(false, problem)).optional();
   return {
     name: 'adapter',
-    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, schemaOf(whyNot(name))])),
+    claims: Object.fromEntries(OF_DATA.map(({ name }) => [name, schemaOf(findUnsupportedReason(name))])),
     lanes: ADAPTER_LANES,
-    checkers: (made) => OF_DATA.filter(({ name }) => name in made),
+    createCheckers: (made) => OF_DATA.filter(({ name }) => name in made),
     open: () => null,
   };
 }

@@ -94,14 +94,14 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     );
   }
 
-  override lacks(capability: Capability, names: readonly string[] = []): string | null {
+  override explainMissingCapability(capability: Capability, names: readonly string[] = []): string | null {
     const unprepared: Lacks = { clock: 'it was started without a clock of its own; a test needs prepareFor' };
     for (const { name, serviceName } of this.nodes.filter((node) => names.includes(node.name))) {
       const ofProject = this.#project && lacksInProject(serviceName, this.#project);
       const why = ofProject?.[capability] ?? (this.#clocks.get(name) ?? unprepared)[capability];
       if (why !== undefined) return `${name}: ${why}`;
     }
-    return super.lacks(capability);
+    return super.explainMissingCapability(capability);
   }
 
   /** Call `close` also when this fails. @throws BadFileError */
@@ -111,8 +111,8 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     for (const node of this.nodes)
       for (const role of Object.keys(node.ports).filter((one) => isTcp(node.ports[one] ?? 0))) {
         const proxy = new TcpProxy(() => node.endpoint(role));
-        const isOfReplica = this.servers.length > 1 && this.servers.includes(node);
-        this.stableEndpoints.push({ node: node.name, role, proxy, isOfReplica });
+        const isPerReplica = this.servers.length > 1 && this.servers.includes(node);
+        this.stableEndpoints.push({ node: node.name, role, proxy, isPerReplica });
         // A command expects the ports that the compose file publishes.
         const usual = this.#project?.services[node.serviceName]?.ports?.find(
           (one) => one.target === node.ports[role],
@@ -199,10 +199,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   }
 
   /** Waits until nothing is wrong before the first fault. @throws NotSteadyError */
-  async require(what: string, whyNot: () => Promise<string | null>): Promise<void> {
+  async require(what: string, findUnsupportedReason: () => Promise<string | null>): Promise<void> {
     const budgetMs = this.target['start-limit'] ?? START_LIMIT_MS + (await this.startPeriodMs());
     const { signal } = this.#options;
-    const problem = await pollProblem(() => this.requireRunning().then(whyNot), {
+    const problem = await pollProblem(() => this.requireRunning().then(findUnsupportedReason), {
       everyMs: 200,
       budgetMs,
       signal,
@@ -223,7 +223,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     }
   }
 
-  async leader(): Promise<string | null> {
+  async findLeader(): Promise<string | null> {
     const { leader: probe } = this.target;
     if (probe === undefined) return null;
     const onlyLeader = async (): Promise<string | null> => {
@@ -253,9 +253,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
       if ((await disk?.flush()) === false) throw new FaultError(`${name} has no files on its disk`);
   }
 
-  protected override networkHooks(): NetworkHooks {
+  protected override createNetworkHooks(): NetworkHooks {
     return {
-      whyNot: (spec) => whyNotOnNetworks(spec, networksOf({ ...this.target, project: this.#project })),
+      findUnsupportedReason: (spec) =>
+        whyNotOnNetworks(spec, networksOf({ ...this.target, project: this.#project })),
       endpoints: this.stableEndpoints,
     };
   }
@@ -313,7 +314,7 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
     if (victims.length > 0) await createClockVolume(this.engine, this.runId, volume);
     for (const node of victims) {
       this.#clocks.set(node.name, await lacksInContainer(this.engine.container.getById(node.id)));
-      if (this.lacks('clock', [node.name]) === null)
+      if (this.explainMissingCapability('clock', [node.name]) === null)
         await node.recreate({ env: getClockEnvironment(node.name), volumes: { [CLOCKS_DIRECTORY]: volume } });
     }
   }
@@ -322,13 +323,13 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   async #findDisk(node: TargetNode): Promise<void> {
     if (node.stateDirectory === null) return;
     try {
-      const { volume, at } = await node.stateVolume();
+      const { volume, at } = await node.findStateVolume();
       // A container that is replaced cannot keep its place in a shared network.
-      if (this.disks.under(volume) === null && node.networkOwner.sharers.length > 0)
+      if (this.disks.findByVolume(volume) === null && node.networkOwner.sharers.length > 0)
         throw new FaultError(`${node.name} shares a network, so its disk must be a named volume`);
-      const own = this.disks.under(volume) === null ? await this.disks.create() : null;
+      const own = this.disks.findByVolume(volume) === null ? await this.disks.create() : null;
       if (own !== null) await node.recreate({ volumes: { [at]: own } });
-      node.disk = this.disks.under(own ?? volume);
+      node.disk = this.disks.findByVolume(own ?? volume);
     } catch (error) {
       if (!(error instanceof FaultError)) throw error;
       this.disks.lack = error.message;

@@ -51,7 +51,7 @@ function meterOf({ history, time, signal, ...lab }: RunContext): WorkloadClients
   /** @returns by node: its packets in `METER_MS` */
   const meter = async (): Promise<ReadonlyMap<string, number>> => {
     const nodes = cluster.nodes.filter(({ name }) => doubtful().includes(name));
-    const read = () => Promise.all(nodes.map(async (node) => (node.isUp ? node.sidecar.packets() : 0)));
+    const read = () => Promise.all(nodes.map(async (node) => (node.isUp ? node.sidecar.countPackets() : 0)));
     const before = await read();
     if (nodes.length > 0) await time.wait(METER_MS, signal);
     const after = await read();
@@ -63,7 +63,7 @@ function meterOf({ history, time, signal, ...lab }: RunContext): WorkloadClients
       const victims = spec.isolated ?? nodes;
       faults.push(victims);
       inForce.add(victims);
-      return { healed: () => void inForce.delete(victims) };
+      return { onHealed: () => void inForce.delete(victims) };
     },
     coolDown: async () => {
       const before = seen.ended;

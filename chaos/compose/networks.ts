@@ -2,7 +2,7 @@
  * Which of a target's ports are UDP, which of its nodes have no network of their own, and which network faults that
  * rules out. All of it is known before the project starts.
  */
-import { NETWORK_CAPABILITIES } from '../core/cluster.ts';
+import { isNetworkCapability } from '../core/cluster.ts';
 import type { FaultSpec } from '../core/fault-spec.ts';
 import { coversPort, getNamedNodes } from '../core/fault-spec.ts';
 import { dropsPacketsFrom } from '../core/grudges.ts';
@@ -45,7 +45,7 @@ export function networksOf({ services, project }: Pick<Description, 'services' |
 /** @returns null if the fault is possible in these networks */
 export function whyNotOnNetworks(spec: FaultSpec, { udpRoles, tcpRoles, owners }: Networks): string | null {
   const needs = BUILT_IN_FAULTS.find(({ name }) => name === spec.kind)?.needs;
-  if (!NETWORK_CAPABILITIES.some((one) => one === needs)) return null;
+  if (!isNetworkCapability(needs)) return null;
   const node = getNamedNodes(spec).find((name) => owners.has(name) && needsOwnNetwork(name, spec, owners));
   if (node !== undefined) {
     const owner = owners.get(node) ?? null;

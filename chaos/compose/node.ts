@@ -34,7 +34,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   readonly service: Service;
   /** A process that starts later has another drift, so no command could prove one. */
   readonly clock: NodeClock = {
-    ...createFakedClock(this, async () => Number(await this.inside(TIME)) || null),
+    ...createFakedClock(this, async () => Number(await this.runInside(TIME)) || null),
     errorMs: TIME_ERROR_MS,
     canDrift: false,
   };
@@ -50,12 +50,15 @@ export class TargetNode extends ContainerNode implements AdapterNode {
     return this.service.disk ?? null;
   }
 
-  override async onState(script: string): Promise<string> {
-    const own = await this.stateVolume();
+  override async runInStateDirectory(script: string): Promise<string> {
+    const own = await this.findStateVolume();
     for (const other of this.#cluster.nodes)
-      if (other.state === 'running' && isDeepStrictEqual(await other.stateVolume().catch(() => null), own))
+      if (
+        other.state === 'running' &&
+        isDeepStrictEqual(await other.findStateVolume().catch(() => null), own)
+      )
         throw new FaultError(`${other.name} runs on the state of ${this.name}`);
-    return super.onState(script);
+    return super.runInStateDirectory(script);
   }
 
   override get clientRole(): string {
@@ -69,7 +72,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
   }
 
   /** Only while it is frozen. Whether it gets ready after a fault is a finding about the target, not evidence. */
-  override async ask(limitMs: number): Promise<PortReaction | null> {
+  override async probe(limitMs: number): Promise<PortReaction | null> {
     const { ready } = this.service;
     if (ready === undefined || this.state !== 'frozen') return null;
     return (await this.#cluster.trouble(this, ready, limitMs)) === null ? 'answered' : 'silent';
@@ -96,7 +99,7 @@ export class TargetNode extends ContainerNode implements AdapterNode {
     return this.state !== 'frozen' && this.#isAnyOpen([this.ports[role] ?? 0], signal);
   }
 
-  protected override lastWords(log: string): string {
+  protected override extractExitMessage(log: string): string {
     return lastWordsIn(log);
   }
 

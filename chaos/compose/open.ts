@@ -30,7 +30,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
   const scenarios = [...gate.map(({ scenario }) => scenario), randomScenario(description)];
   return {
     ...schema,
-    environment: describeEnvironment,
+    describeEnvironment: describeEnvironment,
     name: description.name,
     properties: [...Object.keys(claimsOf(schema)), 'stays-up'],
     gate,
@@ -38,7 +38,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
     stated: Object.keys(description.claims),
     hasCommand: description.command !== undefined,
     formatBuilder: (nodes) => {
-      const { services, servers } = schema.layout(nodes);
+      const { services, servers } = schema.createLayout(nodes);
       const serving = [...services].flatMap(([name, [one = '']]) => (servers.includes(one) ? name : []));
       const scales = nodes === null ? [] : serving.map((name) => `.scale('${name}', ${nodes})`);
       return `Lab.target(${inspect(toPortablePath('', description.file))})${scales.join('')}`;
@@ -70,7 +70,7 @@ async function open(description: Description, options: OpenOptions): Promise<Ope
     preparation,
     signal,
     progress,
-    died: options.died,
+    died: options.onDeath,
     onProject: ({ services, secrets: files = {} }) =>
       secrets.learn([services, ...Object.values(files).map(({ file }) => ({ secret: lineIn(file) }))]),
   });
@@ -78,7 +78,7 @@ async function open(description: Description, options: OpenOptions): Promise<Ope
     await cluster.open();
   } catch (error) {
     await options.keepLogs(cluster.nodes);
-    options.cleanedUp(await cluster.close());
+    options.onCleanUp(await cluster.close());
     throw error;
   }
   return {

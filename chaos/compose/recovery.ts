@@ -91,7 +91,7 @@ class Recovery implements WorkloadClients {
 
   watch({ id, spec }: Injection): FaultWatch {
     this.#mayBeUnready ||= spec.kind !== 'link';
-    return { healed: (healedAt) => void (this.#lastFault = { id, healedAt }) };
+    return { onHealed: (healedAt) => void (this.#lastFault = { id, healedAt }) };
   }
 
   async recover(healedAt: number): Promise<void> {
@@ -115,7 +115,7 @@ class Recovery implements WorkloadClients {
   async readFinal(): Promise<void> {
     const { from = 0, ms = Infinity } = this.#outage ?? {};
     const budgetMs = findBudgetMs(this.#claims, 'availability');
-    this.#lab.measured({ what: LONGEST_GAP, from, ms, budgetMs, round: 0 });
+    this.#lab.recordMeasurement({ what: LONGEST_GAP, from, ms, budgetMs, round: 0 });
   }
 
   /** @param readyAt since when all nodes are known to be ready. @returns since when they serve as before */
@@ -162,7 +162,7 @@ class Recovery implements WorkloadClients {
   #measureRecovery(recoveredAt: number): void {
     const { id, healedAt: from } = this.#lastFault;
     const [ms, budgetMs] = [Math.max(0, recoveredAt - from), findBudgetMs(this.#claims, 'recovery')];
-    this.#lab.measured({ what: recoveryFrom(id), from, ms, budgetMs, round: id });
+    this.#lab.recordMeasurement({ what: recoveryFrom(id), from, ms, budgetMs, round: id });
   }
 
   #add(call: Call | null): void {

@@ -21,7 +21,7 @@ const COMMAND_LIMIT_MS = 120_000;
 
 /** The part that all target files share. */
 export const ANY_TARGET: TargetSchema = {
-  layout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
+  createLayout: () => ({ nodes: [], servers: [], services: new Map(), ports: [] }),
   faults: BUILT_IN_FAULTS,
   workloads: WORKLOADS,
   settings: { variables: VariableValues },
@@ -33,7 +33,7 @@ export function schemaOf(description: Description, stableMs?: number): TargetSch
   const hasDisk = Object.values(services).some(({ disk }) => disk !== undefined);
   const schema: TargetSchema = {
     ...ANY_TARGET,
-    layout: (nodes) => layoutOf(scaled(description, nodes)),
+    createLayout: (nodes) => layoutOf(scaled(description, nodes)),
     workloads: [
       recoveryWorkload(stableMs),
       neededWorkload(description),

@@ -17,7 +17,7 @@ export interface Checker {
   readonly promises?: readonly string[];
   /** it judges what simulated nodes do not have, and gives no result there */
   readonly needsRealNodes?: boolean;
-  begin(nodes: readonly string[], share: Share): CheckerState;
+  begin(nodes: readonly string[], share: SharedStateProvider): CheckerState;
 }
 
 /**
@@ -31,14 +31,16 @@ export interface Checker {
 export type CheckerCategory = 'safety' | 'calls' | 'crash' | 'timing';
 
 /** Returns the one object of this class that all checkers of a run use. It gets every operation before they do. */
-type Share = <T extends Pick<CheckerState, 'add'>>(kind: new (nodes: readonly string[]) => T) => T;
+type SharedStateProvider = <T extends Pick<CheckerState, 'add'>>(
+  kind: new (nodes: readonly string[]) => T,
+) => T;
 
 export interface CheckerState {
   add(op: Op): void;
   /** Called once, after the last operation, unless the checker says that it may be asked earlier. */
-  verdict(): Finding;
+  evaluate(): Finding;
   /** false: the history has no occasion for the claim, so the checker gives no result instead of an empty pass */
-  applies?(): boolean;
+  isApplicable?(): boolean;
 }
 
 export interface Finding {
@@ -136,11 +138,11 @@ export class CheckerSet {
   }
 
   /** One for each checker, also if it has judged several chapters. */
-  verdicts(): readonly CheckerResult[] {
+  evaluate(): readonly CheckerResult[] {
     const isSimulated = this.#run?.value.backend === 'simulated';
     const able = this.#running
       .filter(({ checker }) => !isSimulated || checker.needsRealNodes !== true)
-      .filter(({ checking }) => checking.applies?.() ?? true);
+      .filter(({ checking }) => checking.isApplicable?.() ?? true);
     return Array.from(Map.groupBy(able, ({ checker }) => checker.name).values(), (all) =>
       all.map(resultOf).reduce(together),
     );
@@ -151,7 +153,7 @@ export class CheckerSet {
       if (this.#run !== null) reader.add(this.#run);
       return reader;
     };
-    const share: Share = (kind) => {
+    const share: SharedStateProvider = (kind) => {
       if (!this.#shared.has(kind)) this.#shared.set(kind, told(new kind(this.#nodes)));
       return this.#shared.get(kind) as InstanceType<typeof kind>;
     };
@@ -160,7 +162,7 @@ export class CheckerSet {
 }
 
 function resultOf({ checker: { name, claim, promises }, checking, chapter }: Running): CheckerResult {
-  const finding = checking.verdict();
+  const finding = checking.evaluate();
   const detail = chapter === undefined ? finding.detail : `${chapter}: ${finding.detail}`;
   return { checker: name, claim, ...(promises !== undefined && { promises }), ...finding, detail };
 }

@@ -4,7 +4,7 @@
  */
 import type { FaultSpec, Grudges, NodesSpec } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
-import type { ConditionOf } from './link.ts';
+import type { LinkConditionSelector } from './link.ts';
 import type { Time } from './util/time.ts';
 /** Backends that run real nodes. */
 export type Backend = 'containers' | 'processes';
@@ -30,9 +30,9 @@ export interface Cluster {
   /** who dials whom, by the names of nodes, as far as it is known */
   readonly dependencies?: readonly (readonly [from: string, to: string])[];
   /** @returns null if the system has no leaders; then the seed chooses. @throws FaultError without a single one */
-  leader?(): Promise<string | null>;
+  findLeader?(): Promise<string | null>;
   /** @returns why this machine, this run or these nodes lack a capability that the backend offers; null: it is there */
-  lacks?(capability: Capability, names: readonly string[]): string | null;
+  explainMissingCapability?(capability: Capability, names: readonly string[]): string | null;
   /** @throws FaultError if something besides these nodes uses their disks */
   refuseOtherDiskUsers?(names: readonly string[]): Promise<void>;
   /** Ends every node, removes everything the cluster made, and checks that it is gone. Idempotent; never throws. */
@@ -41,7 +41,7 @@ export interface Cluster {
 
 /** The name of an optional member of `Network` or of `ClusterNode`. */
 export type Capability = NetworkCapability | NodeCapability;
-export const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'link', 'dns'] as const;
+const NETWORK_CAPABILITIES = ['cut', 'loss', 'delay', 'link', 'dns'] as const;
 type NetworkCapability = (typeof NETWORK_CAPABILITIES)[number];
 type NodeCapability =
   | 'exec'
@@ -50,10 +50,14 @@ type NodeCapability =
   | 'clock'
   | 'disk'
   | 'changeState'
-  | 'onState'
-  | 'hog'
+  | 'runInStateDirectory'
+  | 'startCpuHogs'
   | 'syscalls'
   | 'startElsewhere';
+
+export function isNetworkCapability(capability: Capability | undefined): boolean {
+  return NETWORK_CAPABILITIES.some((name) => name === capability);
+}
 
 /** Times are ms since the epoch. */
 export interface ClusterNode {
@@ -84,7 +88,7 @@ export interface ClusterNode {
   /** As the engine or the operating system reports it. */
   status(): Promise<ProcessStatus>;
   /** How its port reacts to a request; null: the lab has no request for it now. */
-  ask?(limitMs: number): Promise<PortReaction | null>;
+  probe?(limitMs: number): Promise<PortReaction | null>;
   /** Waits while a restart policy is bringing it back. */
   awaitRestart?(): Promise<void>;
 
@@ -95,7 +99,7 @@ export interface ClusterNode {
   /** Kills it and starts it again at another address. @returns both addresses */
   startElsewhere?(): Promise<{ readonly from: string; readonly to: string }>;
   /** Starts this many busy processes where the node runs. */
-  hog?(count: number): Promise<CpuHogs>;
+  startCpuHogs?(count: number): Promise<CpuHogs>;
   readonly syscalls?: Syscalls;
   readonly clock?: NodeClock;
   /** the disk that holds its state; replicas may share one. null: this node has none */
@@ -107,7 +111,7 @@ export interface ClusterNode {
    */
   tryWrite?(characters: number): Promise<{ readonly isAccepted: boolean; readonly answer: string } | null>;
   /** Runs a bash script in the state directory of the stopped node. @returns its output. Throws if it fails. */
-  onState?(script: string): Promise<string>;
+  runInStateDirectory?(script: string): Promise<string>;
   /** Changes the whole state of the stopped or frozen node. */
   changeState?(change: StateChange): Promise<StateChecksums>;
 }
@@ -118,10 +122,10 @@ export interface Network {
   loss?(spec: LossSpec): Fault;
   delay?(spec: DelaySpec): Fault;
   /** Imposes a condition on each link. It is proven once they have had an effect. */
-  link?(about: LinkFault, conditionOf: ConditionOf): Fault;
+  link?(about: LinkFault, selectCondition: LinkConditionSelector): Fault;
   dns?(spec: NodesSpec): Fault;
   /** @returns why it offers the capability, but not for this spec; null: it does */
-  whyNot?(spec: FaultSpec): string | null;
+  findUnsupportedReason?(spec: FaultSpec): string | null;
 }
 
 /** `hitsMin`: how many effects prove it; default 1 */
@@ -179,7 +183,7 @@ export interface Syscalls {
 
 export interface CpuHogs {
   /** how many are still running */
-  alive(): Promise<number>;
+  countAlive(): Promise<number>;
   /** processor time in ms that they have used */
   cpuMs(): Promise<number>;
   stop(): Promise<void>;
@@ -258,9 +262,9 @@ export interface ClusterOptions {
   /** Aborting it during the start cleans up, and the start rejects with the signal's reason. */
   readonly signal?: AbortSignal;
   /** called for every node that exits unexpectedly */
-  readonly died?: (death: Death) => void;
+  readonly onDeath?: (death: Death) => void;
   /** called with the result of the clean-up if the start fails */
-  readonly cleanedUp?: (report: CloseReport) => void;
+  readonly onCleanUp?: (report: CloseReport) => void;
 }
 
 /** Lines of a log that tell why a node did not start. */
@@ -286,14 +290,14 @@ export class NodeStartError extends Error {
   }
 }
 
-/** The machine lacks something that this backend needs; `wayOut` says what to do. */
+/** The machine lacks something that this backend needs; `remedy` says what to do. */
 export class BackendUnavailableError extends Error {
   readonly code = 'backend_unavailable';
-  readonly wayOut: string;
+  readonly remedy: string;
 
-  constructor(what: string, wayOut: string) {
-    super(`${what}: ${wayOut}`);
+  constructor(what: string, remedy: string) {
+    super(`${what}: ${remedy}`);
     this.name = 'BackendUnavailableError';
-    this.wayOut = wayOut;
+    this.remedy = remedy;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { Capability, Cluster } from './cluster.ts';
-import { NETWORK_CAPABILITIES } from './cluster.ts';
+import { isNetworkCapability } from './cluster.ts';
 import { FaultEffect, FaultSpec, getNamedNodes, nodes } from './fault-spec.ts';
 import type { Fault } from './fault.ts';
 import { FaultUnsupportedError } from './fault.ts';
@@ -12,24 +12,24 @@ import type { Layout } from './scenario/scenario.ts';
 import type { Verb } from './scenario/verb.ts';
 import type { ExploreVariant, SweepVariant } from './search/variants.ts';
 
-/** Only `name` and `make` are required. */
+/** Only `name` and `create` are required. */
 export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster = Cluster> {
   /** the `kind` of its specs, and its verb in a scenario: 1 to 40 of a-z, 0-9 and - */
   readonly name: string;
   /** Changes nothing yet. It gets only specs that are valid and supported. */
-  make(spec: Spec, cluster: C): Fault;
+  create(spec: Spec, cluster: C): Fault;
   /** the fields of a spec beside `kind`, nothing but JSON. Default: `nodes` alone */
   readonly fields?: z.ZodRawShape;
   /** it is unsupported on a cluster without this capability */
   readonly needs?: Capability;
   /** @returns any other reason why the cluster does not support this spec; null: it does */
-  whyNot?(spec: Spec, cluster: C): string | null;
+  findUnsupportedReason?(spec: Spec, cluster: C): string | null;
   /** default: `blurred` */
   readonly effect?: FaultEffect;
   /** the nodes that it affects may lose data that they had flushed */
   readonly destroysState?: boolean;
   /** The nodes whose own process, disk or clock it affects. Default: `nodes` of the spec. */
-  affects?(spec: Spec, names: readonly string[]): readonly string[];
+  listAffectedNodes?(spec: Spec, names: readonly string[]): readonly string[];
   /** what proofs and timelines call it. Default: its name */
   readonly label?: string | ((spec: FaultSpec) => string);
   /** it is over at once, so a step's `for` does not apply */
@@ -43,15 +43,15 @@ export interface FaultKind<Spec extends FaultSpec = FaultSpec, C extends Cluster
   /** for the reference, as sentences: what it does, and what proves that it took effect */
   readonly docs?: { readonly does: string; readonly proof: string };
   /** Every variant that must take effect and heal on at least three nodes, by name, without `kind`. */
-  examples?(layout: Pick<Layout, 'nodes' | 'ports'>): Readonly<Record<string, object>>;
+  createExamples?(layout: Pick<Layout, 'nodes' | 'ports'>): Readonly<Record<string, object>>;
 }
 
 /** The kinds of a target on one of its clusters: all that the nemesis needs. */
 export interface Injector {
   /** @returns null if the spec is valid and the cluster supports it on this machine, else why not */
-  readonly supports: (spec: FaultSpec) => string | null;
-  /** Nothing happens before `inject`. @throws FaultUnsupportedError with the reason that `supports` gives */
-  fault(spec: FaultSpec): Fault;
+  readonly findUnsupportedReason: (spec: FaultSpec) => string | null;
+  /** Nothing happens before `inject`. @throws FaultUnsupportedError if the cluster does not support the spec */
+  createFault(spec: FaultSpec): Fault;
   describe(spec: FaultSpec): FaultFacts;
 }
 
@@ -75,14 +75,18 @@ export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): I
     const role = spec.ports?.find((one) => !cluster.portRoles.includes(one));
     if (role !== undefined) return `there is no port ${role}; the ports are ${cluster.portRoles.join(', ')}`;
     const kind = kindOf(kinds, spec);
-    return (kind.needs && whyMissing(kind.needs, spec, cluster)) ?? kind.whyNot?.(spec, cluster) ?? null;
+    return (
+      (kind.needs && explainMissingCapability(kind.needs, spec, cluster)) ??
+      kind.findUnsupportedReason?.(spec, cluster) ??
+      null
+    );
   };
   return {
-    supports,
-    fault: (spec) => {
+    findUnsupportedReason: supports,
+    createFault: (spec) => {
       const reason = supports(spec);
       if (reason !== null) throw new FaultUnsupportedError(`${spec.kind} is not supported here: ${reason}`);
-      return kindOf(kinds, spec).make(parseSpec(kinds, spec), cluster);
+      return kindOf(kinds, spec).create(parseSpec(kinds, spec), cluster);
     },
     describe: (spec) => factsOf(kinds, parseSpec(kinds, spec), names()),
   };
@@ -92,7 +96,7 @@ export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): I
 export function factsOf(kinds: readonly FaultKind[], spec: FaultSpec, names: readonly string[]): FaultFacts {
   const kind = kindOf(kinds, spec);
   const { label = kind.name, effect = 'blurred', destroysState = false } = kind;
-  const affected = kind.affects?.(spec, names) ?? spec.nodes ?? [];
+  const affected = kind.listAffectedNodes?.(spec, names) ?? spec.nodes ?? [];
   return {
     spec,
     label: typeof label === 'string' ? label : label(spec),
@@ -128,7 +132,7 @@ export function examplesOf(
   layout: Pick<Layout, 'nodes' | 'ports'>,
 ): readonly { readonly name: string; readonly spec: FaultSpec }[] {
   return kinds.flatMap((kind) =>
-    Object.entries(kind.examples?.(layout) ?? {}).map(([variant, fields]) => ({
+    Object.entries(kind.createExamples?.(layout) ?? {}).map(([variant, fields]) => ({
       name: `${kind.name}: ${variant}`,
       spec: parseSpec(kinds, { kind: kind.name, ...fields }),
     })),
@@ -152,12 +156,12 @@ function validate(kinds: readonly FaultKind[], given: unknown): FaultSpec | stri
   return own.success ? { kind, ...own.data } : z.prettifyError(own.error);
 }
 
-function whyMissing(capability: Capability, spec: FaultSpec, cluster: Cluster): string | null {
-  const lack = cluster.lacks?.(capability, getNamedNodes(spec)) ?? null;
+function explainMissingCapability(capability: Capability, spec: FaultSpec, cluster: Cluster): string | null {
+  const lack = cluster.explainMissingCapability?.(capability, getNamedNodes(spec)) ?? null;
   if (lack !== null) return lack;
-  const isOfNetwork = NETWORK_CAPABILITIES.some((one) => one === capability);
+  const isOfNetwork = isNetworkCapability(capability);
   const offering = isOfNetwork ? [cluster.network ?? {}] : cluster.nodes;
   if (!offering.every((one) => Reflect.get(one, capability) !== undefined))
     return `it needs the capability ${capability}, which this cluster (${cluster.backend}) does not offer`;
-  return isOfNetwork ? (cluster.network?.whyNot?.(spec) ?? null) : null;
+  return isOfNetwork ? (cluster.network?.findUnsupportedReason?.(spec) ?? null) : null;
 }

@@ -72,14 +72,14 @@ export function getNamedNodes(spec: FaultSpec): readonly string[] {
   return [...new Set([...(spec.nodes ?? []), ...cut])];
 }
 
-export interface OnPorts {
+export interface PortSelection {
   readonly ports?: readonly string[] | undefined;
 }
 
-export function coversPort(spec: OnPorts, role: string): boolean {
+export function coversPort(spec: PortSelection, role: string): boolean {
   return spec.ports?.includes(role) ?? true;
 }
 
-export function portsInWords(spec: OnPorts): string {
+export function portsInWords(spec: PortSelection): string {
   return spec.ports === undefined ? 'all ports' : `the ports ${spec.ports.join(' and ')}`;
 }

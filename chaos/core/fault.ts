@@ -60,7 +60,7 @@ export function createEvidence(
   };
 }
 
-/** This backend or this machine cannot do it. Ask `supports` of the cluster beforehand. */
+/** This backend or this machine cannot do it. `Injector.findUnsupportedReason` reports that beforehand. */
 export class FaultUnsupportedError extends Error {
   readonly code = 'fault_unsupported';
 }

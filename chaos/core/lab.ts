@@ -18,8 +18,8 @@ export interface RunContext {
   /** what the files of the run must not show */
   readonly secrets: Secrets;
   readonly progress: (line: string) => void;
-  readonly measured: (measurement: Measurement) => void;
-  readonly proof: (what: string, evidence: Evidence) => void;
+  readonly recordMeasurement: (measurement: Measurement) => void;
+  readonly recordProof: (what: string, evidence: Evidence) => void;
 }
 
 export interface Measurement {

@@ -23,9 +23,9 @@ export interface Visibility {
   /** for the 99th percentile */
   readonly budgetMs: number;
   /** @returns the key that this call has written, if clients look for it on all nodes */
-  keyWrittenBy(call: Call): string | null;
+  findWrittenKey(call: Call): string | null;
   /** @returns the key that has become readable on the operation's node */
-  keySeenIn(op: Op): string | null;
+  findSeenKey(op: Op): string | null;
 }
 
 /** The outcome of each node's last call of this `f`. */

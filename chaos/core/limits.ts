@@ -24,7 +24,7 @@ class Limits implements CheckerState {
     if (LAB_EVENTS.limit.is(op)) this.#exceeded.push(op);
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const violations = this.#exceeded.map(({ value: { what, limitMs, seen }, time: at }) => ({
       what: new LimitExceededError(what, limitMs, seen).message,
       at,

@@ -75,4 +75,4 @@ export interface LinkEnds {
 }
 
 /** @returns null if the fault spares this link */
-export type ConditionOf = (link: LinkEnds) => LinkCondition | null;
+export type LinkConditionSelector = (link: LinkEnds) => LinkCondition | null;

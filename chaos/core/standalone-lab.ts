@@ -19,7 +19,7 @@ export function standaloneLab(
     signal: new AbortController().signal,
     secrets: new Secrets(),
     progress: () => undefined,
-    measured: () => undefined,
-    proof: () => undefined,
+    recordMeasurement: () => undefined,
+    recordProof: () => undefined,
   };
 }

@@ -27,7 +27,7 @@ class StaysUp implements CheckerState {
     this.#deaths.push({ what, at, node });
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const counts = Array.from(
       Map.groupBy(this.#excused, String),
       ([node, { length }]) => `${node} ${length} ×`,

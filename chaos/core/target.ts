@@ -33,7 +33,7 @@ export interface Target extends TargetSchema, TargetTexts {
   /** roles of ports that `explore` may cut alone; default: it cuts all at once */
   readonly peerPorts?: readonly string[];
   /** How many rounds give enough samples for --strict-timing. Absent: the target has no time budgets. */
-  strictRounds?(scenario: Scenario, backend: LabBackend): number;
+  countStrictRounds?(scenario: Scenario, backend: LabBackend): number;
   /** Gives the gate's line for each scenario of one run. Default: the line has only a verdict and a duration. */
   createSummarizer?(nodes: readonly string[]): ScenarioSummarizer;
   /** The code that names it in a test that `explore` writes, such as `Lab.target('t.yml')`. null: no test. */
@@ -49,7 +49,7 @@ export interface Target extends TargetSchema, TargetTexts {
   /** Cleans up if it fails. @throws BackendUnavailableError, NodeStartError, BadFileError, or the signal's reason */
   open(options: OpenOptions): Promise<OpenedTarget>;
   /** Where it runs. Never throws: `engine` is null if none answers. @param images those that the nodes run */
-  environment(backend: LabBackend, images?: readonly string[]): Promise<Environment>;
+  describeEnvironment(backend: LabBackend, images?: readonly string[]): Promise<Environment>;
 }
 
 /** Reads the history of a run while it grows, and describes a scenario as soon as the scenario has ended. */
@@ -85,7 +85,8 @@ export function gateOn({ gate }: Pick<Target, 'gate'>, backend: string): readonl
   return gate.filter((entry) => (entry.backend ?? backend) === backend);
 }
 
-export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, Required<Pick<ClusterOptions, Reports>> {
+export interface OpenOptions
+  extends Pick<ClusterOptions, 'runId'>, Required<Pick<ClusterOptions, ReportingOption>> {
   readonly backend: LabBackend;
   /** how many serve clients; null: the target's default */
   readonly nodes: number | null;
@@ -99,7 +100,7 @@ export interface OpenOptions extends Pick<ClusterOptions, 'runId'>, Required<Pic
   readonly keepLogs: (nodes: Cluster['nodes']) => Promise<void>;
 }
 
-type Reports = 'signal' | 'progress' | 'died' | 'cleanedUp';
+type ReportingOption = 'signal' | 'progress' | 'onDeath' | 'onCleanUp';
 
 export interface OpenedTarget {
   readonly cluster: Cluster;

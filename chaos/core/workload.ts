@@ -30,7 +30,7 @@ export interface TargetWorkload {
   /** @returns a label, if the timeline should mark the moment of this operation */
   findMark?(op: Op): string | null;
   /** The checkers of a run with these claims. It needs no cluster, so that a history can be judged again offline. */
-  checkers(claims: RunClaims): readonly Checker[];
+  createCheckers(claims: RunClaims): readonly Checker[];
   /** Sends no request yet. @returns null if it has nothing to do in this run */
   open(lab: RunContext, schedule: Schedule): WorkloadClients | null;
 }
@@ -62,12 +62,12 @@ export interface WorkloadClients {
   /** What the node says about itself now, as JSON; null: it does not answer. */
   status?(node: string): Promise<unknown>;
   /** @returns null if this step is none of its actions */
-  action?(step: ScheduledAction): Action | null;
+  findAction?(step: ScheduledAction): Action | null;
 }
 
 export interface Action {
   /** why this cluster cannot play it; null: it can */
-  readonly whyNot: string | null;
+  readonly findUnsupportedReason: string | null;
   /** Resolves when the action is over. */
   perform(hold: FaultHold): Promise<void>;
 }
@@ -86,8 +86,8 @@ export interface Injection {
 /** Times are on the history's clock. */
 export interface FaultWatch {
   /** The fault is neither proven nor lifted before this resolves. */
-  inForce?(fault: FaultTimes): Promise<void>;
-  healed?(at: number): Promise<void> | void;
+  onActive?(fault: FaultTimes): Promise<void>;
+  onHealed?(at: number): Promise<void> | void;
 }
 
 interface FaultTimes {

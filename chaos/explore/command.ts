@@ -69,7 +69,7 @@ export async function explore(
       nodes,
     });
   const choices = generator
-    .listChoices(target.layout(nodes), options.kinds)
+    .listChoices(target.createLayout(nodes), options.kinds)
     .filter((choice) =>
       fits(() => parse([{ ...choice, moment: 'calm', round: 1, at: 0, holdMs: 1_000 }], 0)),
     );
@@ -93,7 +93,7 @@ export async function explore(
   const { attempts, failure } = search;
   const covered = attempts.flatMap(({ proven }) => proven);
   const subject = subjectOf(target, options);
-  const spared = findSparedServices(covered, target.layout(nodes));
+  const spared = findSparedServices(covered, target.createLayout(nodes));
   const verdict = search.verdict === 'pass' && spared.length > 0 ? 'inconclusive' : search.verdict;
   const explored: Explored = {
     verdict: signal.aborted ? 'interrupted' : verdict,
@@ -173,7 +173,7 @@ async function attempt(
   const schedule: Scenario['schedule'] = (given) => {
     const made = options.scenario.schedule(given);
     for (const step of made.steps)
-      if (step.do === 'fault' && given.supports(step.spec) !== null) unsupported.add(step.id);
+      if (step.do === 'fault' && given.findUnsupportedReason(step.spec) !== null) unsupported.add(step.id);
     return made;
   };
   const { results, directory } = await runAndReport({

@@ -68,14 +68,14 @@ describe('the search', () => {
   it('writes scenarios whose steps are the drawn ones, in their order', async () => {
     for (const steps of (await searched(() => ({}), 12)).played) {
       const text = formatScenario('one', { steps: GENERATOR.toSteps(steps), words: '', seed: 1 }, {});
-      const target = { layout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
+      const target = { createLayout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
       const scenario = toScenario(readScenarioFile('one.yml', target, null, text));
       const schedule = scenario.schedule({
         layout: LAYOUT,
         seed: 1,
         rounds: 1,
         durationMs: null,
-        supports: () => null,
+        findUnsupportedReason: () => null,
       });
 
       expect(schedule.steps.map(timesOf)).toEqual(steps.map(timesOf));

@@ -115,7 +115,7 @@ ${steps.map((step) => `    ${code(step)},`).join('\n')}
   ];
   const lab = await ${builder}
 ${calls.map((call) => `    .${call}`).join('\n')};
-  await lab.play(steps);
+  await lab.run(steps);
   await expect(lab).toHold(${code(claim)});
 }, 600_000);
 `;

@@ -6,7 +6,7 @@ describe('a wrong clock', () => {
 
   it('is proven by what the node says of its time, and so is its end', async () => {
     const node = new FakeClock();
-    const fault = clock.make(spec, { nodes: [node] } as unknown as Cluster);
+    const fault = clock.create(spec, { nodes: [node] } as unknown as Cluster);
     await fault.inject();
     expect(await fault.evidence()).toMatchObject({ ok: true });
     expect(await fault.heal()).toMatchObject({ ok: true });
@@ -15,7 +15,7 @@ describe('a wrong clock', () => {
 
   it('is not proven by a node that does not say, nor by one that is right', async () => {
     const node = new FakeClock();
-    const fault = clock.make(spec, { nodes: [node] } as unknown as Cluster);
+    const fault = clock.create(spec, { nodes: [node] } as unknown as Cluster);
     await fault.inject();
     node.isMute = true;
     expect(await fault.evidence()).toMatchObject({ ok: false });
@@ -32,7 +32,7 @@ class FakeClock {
   isMute = false;
   #offMs = 0;
 
-  async inside(script: string): Promise<string> {
+  async runInside(script: string): Promise<string> {
     this.#offMs = Number(/'(\S+) /.exec(script)?.[1]) * 1000;
     return '';
   }

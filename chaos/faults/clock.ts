@@ -9,7 +9,7 @@ import { MACHINE_TIME } from '../core/util/time.ts';
 import type { Time } from '../core/util/time.ts';
 import { offered } from './parts/offered.ts';
 import { StepFault } from './parts/steps.ts';
-import type { Steps } from './parts/steps.ts';
+import type { FaultSteps } from './parts/steps.ts';
 import { createFaultPerNode } from './parts/together.ts';
 
 const fields = {
@@ -25,15 +25,15 @@ export const clock: FaultKind<InferSpec<typeof fields>> = {
   needs: 'clock',
   effect: 'no-writes',
   docs: { does: 'Changes the time that the node reads.', proof: 'The node reports the shifted time.' },
-  examples: ({ nodes: [first] }) => ({
+  createExamples: ({ nodes: [first] }) => ({
     jump: { nodes: [first], jumpMs: 20_000, driftPpm: 0 },
     drift: { nodes: [first], jumpMs: 0, driftPpm: 50_000 },
   }),
-  whyNot: ({ driftPpm }, cluster) =>
+  findUnsupportedReason: ({ driftPpm }, cluster) =>
     driftPpm === 0 || cluster.nodes.every((node) => node.clock?.canDrift)
       ? null
       : 'these clocks cannot start to drift during a run',
-  make: (spec, cluster) =>
+  create: (spec, cluster) =>
     createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
       wrongClock(spec, node, cluster.time ?? MACHINE_TIME),
     ),
@@ -49,7 +49,7 @@ function wrongClock(
   /** The engine may run on another machine, whose clock differs from the lab's. */
   let baselineMs = 0;
   const offMs = async (): Promise<number> => (await own.offsetMs()) - baselineMs;
-  const steps: Steps = {
+  const steps: FaultSteps = {
     name: 'clock',
     means: `the clock of ${node.name} jumps by ${jumpMs} ms and runs ${driftPpm} ppm fast`,
     inject: async () => {
@@ -57,14 +57,14 @@ function wrongClock(
       since = time.epochMs();
       await own.shift(jumpMs, drift);
     },
-    inForce: async () => {
+    checkActive: async () => {
       const wanted = jumpMs + drift * (time.epochMs() - since);
       const slack = own.errorMs + Math.abs(drift) * 2 * own.lagMs;
       // A smaller difference may be an error of measurement and proves nothing.
       return [offCheck(node.name, await offMs(), wanted, slack, Math.abs(wanted) > 2 * slack)];
     },
     lift: () => own.shift(0, 0),
-    healed: async () => [offCheck(node.name, await offMs(), 0, own.errorMs, true)],
+    checkHealed: async () => [offCheck(node.name, await offMs(), 0, own.errorMs, true)],
   };
   return new StepFault(steps, time);
 }

@@ -48,23 +48,24 @@ export const corrupt: FaultKind<Corrupt> = {
   name: 'corrupt',
   label: 'damaged store',
   fields,
-  needs: 'onState',
+  needs: 'runInStateDirectory',
   effect: 'stopped',
   destroysState: true,
   docs: {
     does: 'As `kill`, and a file is truncated, one bit of it is flipped, or its first page is zeroed.',
     proof: 'The checksum of the file has changed.',
   },
-  examples: ({ nodes: [first] }) =>
+  createExamples: ({ nodes: [first] }) =>
     Object.fromEntries(fields.how.options.map((how) => [how, { nodes: [first], how, seed: 1 }])),
-  make: (spec, cluster) =>
+  create: (spec, cluster) =>
     createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
-      damaged(spec, node, kill.make({ kind: 'kill', nodes: [node.name] }, cluster)),
+      damaged(spec, node, kill.create({ kind: 'kill', nodes: [node.name] }, cluster)),
     ),
 };
 
 function damaged(spec: Corrupt, node: ClusterNode, killed: Fault): Fault {
-  const onState = (script: string): Promise<string> => offered(node.onState?.(script));
+  const runInStateDirectory = (script: string): Promise<string> =>
+    offered(node.runInStateDirectory?.(script));
   const find = `file=$(find . -type f -path './${spec.file ?? '*'}' ! -name '.lab-*' -exec ls -S {} + | head -n 1)`;
   const refusals: EvidenceCheck[] = [];
   const lift = (): Promise<number> =>
@@ -74,12 +75,12 @@ function damaged(spec: Corrupt, node: ClusterNode, killed: Fault): Fault {
         claim: `${node.name} refused to start, and got its undamaged file back: ${error.message}`,
         holds: true,
       });
-      await onState('cp .lab-undamaged "$(cat .lab-damaged)"');
+      await runInStateDirectory('cp .lab-undamaged "$(cat .lab-damaged)"');
       return killed.lift();
     });
   const change = async (): Promise<readonly EvidenceCheck[]> => {
     const random = seeded(spec.seed);
-    const output = await onState(`${find}
+    const output = await runInStateDirectory(`${find}
 [ -n "$file" ] || { echo 'there is no such file' >&2; exit 1; }
 cp "$file" .lab-undamaged; echo "$file" >.lab-damaged
 place=$(perl -e '${DAMAGE}' "$file" ${spec.how} ${random().toFixed(9)} ${Math.floor(random() * 8)})

@@ -21,13 +21,13 @@ export const cpuHog: FaultKind<InferSpec<typeof fields>> = {
   name: 'cpu-hog',
   label: 'busy processors',
   fields,
-  needs: 'hog',
+  needs: 'startCpuHogs',
   docs: {
     does: 'Extra processes beside the node keep the processors busy.',
     proof: 'These processes run and use processor time.',
   },
-  examples: ({ nodes: [first] }) => ({ four: { nodes: [first], hogs: 4 } }),
-  make: (spec, cluster) =>
+  createExamples: ({ nodes: [first] }) => ({ four: { nodes: [first], hogs: 4 } }),
+  create: (spec, cluster) =>
     createFaultPerNode(spec.nodes, cluster.nodes, (node) => busyNeighbours(spec.hogs, node)),
 };
 
@@ -36,9 +36,9 @@ function busyNeighbours(count: number, node: ClusterNode): StepFault {
   return new StepFault({
     name: 'cpu-hog',
     means: `${count} busy processes beside ${node.name}, for ${HOG_SECONDS_MAX} s at most`,
-    inject: async () => void (hogs = await offered(node.hog?.(count))),
-    inForce: async () => {
-      const alive = (await hogs?.alive()) ?? 0;
+    inject: async () => void (hogs = await offered(node.startCpuHogs?.(count))),
+    checkActive: async () => {
+      const alive = (await hogs?.countAlive()) ?? 0;
       const usedMs = (await hogs?.cpuMs()) ?? 0;
       return [
         { claim: `${node.name}: ${alive} of ${count} busy processes run`, holds: alive === count },
@@ -49,8 +49,8 @@ function busyNeighbours(count: number, node: ClusterNode): StepFault {
       ];
     },
     lift: async () => hogs?.stop(),
-    healed: async () => {
-      const alive = (await hogs?.alive()) ?? 0;
+    checkHealed: async () => {
+      const alive = (await hogs?.countAlive()) ?? 0;
       return [{ claim: `${node.name}: ${alive} busy processes left`, holds: alive === 0 }];
     },
   });

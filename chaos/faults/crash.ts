@@ -25,6 +25,6 @@ export const crash: FaultKind<NodesSpec> = {
     does: 'Sends SIGKILL from outside. Only the restart policy starts the node again.',
     proof: 'The process is gone, or has been replaced.',
   },
-  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  make: (spec, cluster) => onProcesses(spec.nodes, cluster, STEPS),
+  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  create: (spec, cluster) => onProcesses(spec.nodes, cluster, STEPS),
 };

@@ -23,12 +23,12 @@ export const diskFull: FaultKind<NodesSpec> = {
     does: 'A file fills the disk.',
     proof: 'The disk has no free byte. If the lab can write to the node, no write is acknowledged.',
   },
-  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  whyNot: (spec, { nodes }) =>
+  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  findUnsupportedReason: (spec, { nodes }) =>
     disksOf(spec.nodes, nodes).some(({ disk }) => disk.fill === undefined)
       ? 'these disks cannot be filled'
       : whyNotOnDisks(spec.nodes, nodes),
-  make: (spec, { nodes }) => {
+  create: (spec, { nodes }) => {
     const disks = disksOf(spec.nodes, nodes);
     return createFaultPerNode(
       disks.map(({ name }) => name),
@@ -48,9 +48,9 @@ function fullDisk({ name, disk, users }: UsedDisk): StepFault {
     name: 'disk-full',
     means: `a file fills the disk of ${name}`,
     inject: async () => void (free = await offered(disk.fill?.())),
-    inForce: () => checks(true),
+    checkActive: () => checks(true),
     lift: async () => void (free = await offered(disk.empty?.())),
-    healed: () => checks(false),
+    checkHealed: () => checks(false),
   });
 }
 

@@ -12,6 +12,6 @@ export const dns: FaultKind<NodesSpec> = {
     does: 'Drops the answers of the DNS server.',
     proof: 'Names do not resolve. After the heal, they do.',
   },
-  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  make: (spec, { network }) => offered(network?.dns?.(spec)),
+  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  create: (spec, { network }) => offered(network?.dns?.(spec)),
 };

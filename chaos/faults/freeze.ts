@@ -31,21 +31,22 @@ export const freeze: FaultKind<InferSpec<typeof fields>> = {
     does: 'Uses the cgroup freezer, or sends SIGSTOP.',
     proof: 'The port of the node accepts connections, but nothing answers.',
   },
-  examples: ({ nodes: [first] }) => ({
+  createExamples: ({ nodes: [first] }) => ({
     signal: { nodes: [first], how: 'sigstop' },
     'control group': { nodes: [first], how: 'cgroup' },
   }),
-  whyNot: ({ how, nodes: names }, cluster) => {
+  findUnsupportedReason: ({ how, nodes: names }, cluster) => {
     const methods = cluster.nodes[0]?.freezeMethods;
     if (methods === undefined || (how === undefined ? methods.length > 0 : methods.includes(how)))
       return null;
 
-    const withoutFreezer = how === 'sigstop' ? null : (cluster.lacks?.('freeze', names) ?? null);
+    const withoutFreezer =
+      how === 'sigstop' ? null : (cluster.explainMissingCapability?.('freeze', names) ?? null);
     if (withoutFreezer !== null) return withoutFreezer;
     if (methods.length === 0) return 'this system cannot freeze processes; run the nodes in containers';
     return `these nodes can be frozen only by ${methods.join(' or ')}`;
   },
-  make: (spec, cluster) =>
+  create: (spec, cluster) =>
     onProcesses(spec.nodes, cluster, stepsOf(spec.how ?? cluster.nodes[0]?.freezeMethods[0])),
 };
 

@@ -51,7 +51,7 @@ describe('the built-in faults', () => {
   });
 
   it('are unsupported on a cluster that lacks their capability', () => {
-    const { supports } = createInjector(BUILT_IN_FAULTS, BARE);
+    const { findUnsupportedReason: supports } = createInjector(BUILT_IN_FAULTS, BARE);
     expect(supports({ kind: 'kill', nodes: ['a'] })).toBeNull();
     expect(supports({ kind: 'dns', nodes: ['a'] })).toContain('needs the capability dns');
     expect(supports({ kind: 'crash', nodes: ['a'] })).toContain('needs the capability crash');
@@ -59,16 +59,16 @@ describe('the built-in faults', () => {
   });
 });
 
-it('a kind that has only a name and `make` gets a verb, and can be injected', () => {
+it('a kind that has only a name and `create` gets a verb, and can be injected', () => {
   const made = {} as Fault;
-  const faults = [...BUILT_IN_FAULTS, { name: 'flood', make: () => made }];
+  const faults = [...BUILT_IN_FAULTS, { name: 'flood', create: () => made }];
   const spec = { kind: 'flood', nodes: ['a'] };
   expect(
     verbsOf({ faults, workloads: [] })
       .get('flood')
       ?.plan(['a'], {}, {} as PlanContext),
   ).toEqual({ spec });
-  expect(createInjector(faults, BARE).fault(spec)).toBe(made);
+  expect(createInjector(faults, BARE).createFault(spec)).toBe(made);
   expect(createInjector(faults, BARE).describe(spec)).toMatchObject({
     label: 'flood',
     effect: 'blurred',

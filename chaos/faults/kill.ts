@@ -37,8 +37,8 @@ function createSignalFault(
       does: `Sends ${signal}.`,
       proof: 'The process is gone. If the lab knows a request for it, that is refused.',
     },
-    examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-    make: (spec, cluster) =>
+    createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+    create: (spec, cluster) =>
       onProcesses(spec.nodes, cluster, {
         kind: name,
         means: `${signal} to`,

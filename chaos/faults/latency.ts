@@ -36,6 +36,6 @@ export const latency: FaultKind<InferSpec<typeof fields>> = {
     proof:
       'Data of the nodes was delayed. If the lab knows a request for them, its first byte also comes late.',
   },
-  examples: ({ nodes: [first] }) => ({ '100 ± 20 ms': { nodes: [first], ms: 100, jitterMs: 20 } }),
-  make: (spec, { network }) => offered(network?.delay?.(spec)),
+  createExamples: ({ nodes: [first] }) => ({ '100 ± 20 ms': { nodes: [first], ms: 100, jitterMs: 20 } }),
+  create: (spec, { network }) => offered(network?.delay?.(spec)),
 };

@@ -74,9 +74,9 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
     const front = await frontOf((server.address() as net.AddressInfo).port);
     const inject = (fields: object): Promise<void> => {
       const spec = parseSpec(BUILT_IN_FAULTS, { kind: 'link', nodes: ['db'], ...fields });
-      const conditionOf = conditionsOf(spec as never, async (_id, text) => text.length === 2);
+      const selectCondition = conditionsOf(spec as never, async (_id, text) => text.length === 2);
       return front.set({
-        ...conditionOf({ from: 'api', to: 'db', role: 'sql' }),
+        ...selectCondition({ from: 'api', to: 'db', role: 'sql' }),
         hit: () => (seen.hits += 1),
       });
     };
@@ -125,10 +125,10 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
 
   it.each([
     [{ latency: 150, jitter: 50 }, 200],
-    [{ latency: 150, on: 'answer' }, 150],
+    [{ latency: 150, on: 'response' }, 150],
     [{ rate: 40, on: 'request' }, 250],
     [{ slice: 1 }, 10],
-    [{ delay: 150, on: 'answer' }, 150],
+    [{ delay: 150, on: 'response' }, 150],
   ])('%j slows a connection that is open, and changes no byte', async (fields, leastMs) => {
     const { dial, inject, seen } = await open();
     const client = await dial();
@@ -142,7 +142,7 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
 
   it.each([
     [{ 'black-hole': true }, ''],
-    [{ 'black-hole': true, on: 'answer' }, 'ab'],
+    [{ 'black-hole': true, on: 'response' }, 'ab'],
     [{ delay: '10m' }, ''],
   ])('%j holds data and the close until the heal', async (fields, received) => {
     const { dial, inject, heal, seen } = await open();
@@ -168,11 +168,11 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
 
   it.each([
     [{ reset: true }, '', '', 'reset'],
-    [{ 'close-after': 3, on: 'answer' }, 'abcd', 'abc', 'closed'],
+    [{ 'close-after': 3, on: 'response' }, 'abcd', 'abc', 'closed'],
     [{ 'close-after': 1, on: 'request' }, 'a', '', 'closed'],
     [{ lose: 'request' }, '', '', 'closed'],
-    [{ lose: 'answer' }, 'abcd', '', 'closed'],
-    [{ lose: 'half-answer' }, 'abcd', 'ab', 'closed'],
+    [{ lose: 'response' }, 'abcd', '', 'closed'],
+    [{ lose: 'half-response' }, 'abcd', 'ab', 'closed'],
   ])(
     'under %j, the server gets %j, the client %j, and the connection is %s',
     async (fields, received, heard, ending) => {
@@ -208,7 +208,7 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
 
   it.each([
     ['request', ['GET /orders/1', 'POST /order', 'POST /orders/3']],
-    ['answer', ['GET /orders/1', 'POST /order', 'POST /orders/2?a', 'POST /orders/3']],
+    ['response', ['GET /orders/1', 'POST /order', 'POST /orders/2?a', 'POST /orders/3']],
   ])('answers with a status by method and path, on the %s', async (on, served) => {
     const acted: string[] = [];
     const server = http.createServer(({ method, url }, response) =>
@@ -255,7 +255,7 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
       net.createServer((one) => one.on('data', (data) => (received += String(data)))),
     );
     const client = await dial();
-    await inject({ lose: 'answer' });
+    await inject({ lose: 'response' });
     client.socket.write('a');
     await eventually(() => received === 'a');
     await heal();
@@ -282,12 +282,12 @@ it.each([
   [{ rate: 5, jitter: '1s' }, '`rate` takes no `jitter`'],
   [{ rate: 0 }, 'rate: '],
   [{ latency: 'soon' }, 'must be a time'],
-  [{ lose: 'answer', match: '(' }, 'must be a regular expression'],
+  [{ lose: 'response', match: '(' }, 'must be a regular expression'],
   [{ status: 503, http: 'orders' }, 'must be a method and a path'],
   [{ reset: true, from: 'web' }, 'from: web is not one of db, test'],
 ])('a scenario with the link %j is refused', (fields, message) => {
   const layout = { nodes: ['db'], servers: ['db'], services: new Map([['db', ['db']]]), ports: [] };
-  const target = { layout: () => layout, faults: BUILT_IN_FAULTS, workloads: [] };
+  const target = { createLayout: () => layout, faults: BUILT_IN_FAULTS, workloads: [] };
   const source = JSON.stringify({ name: 'a', steps: [{ link: 'db', ...fields }] });
   expect(() => readScenarioFile('a.yml', target, null, source)).toThrow(message);
 });

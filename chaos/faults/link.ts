@@ -5,7 +5,7 @@ import { coversPort, nodes, ports } from '../core/fault-spec.ts';
 import type { InferSpec } from '../core/fault-spec.ts';
 import type { Fault } from '../core/fault.ts';
 import { FOR_EVER_MS, TEST } from '../core/link.ts';
-import type { Action, LinkCondition, ConditionOf, Request } from '../core/link.ts';
+import type { Action, LinkCondition, LinkConditionSelector, Request } from '../core/link.ts';
 import type { Layout } from '../core/scenario/scenario.ts';
 import { faultVerb } from '../core/scenario/verb.ts';
 import type { SweepVariant } from '../core/search/variants.ts';
@@ -28,7 +28,7 @@ const OF_DATA = {
   'slow-close': Span.optional().describe('the other side learns of a close this much later'),
 };
 const OF_MESSAGES = {
-  lose: z.enum(['request', 'answer', 'half-answer']).optional().describe('and close the connection'),
+  lose: z.enum(['request', 'response', 'half-response']).optional().describe('and close the connection'),
   delay: Span.optional().describe('holds the request, or its answer'),
   status: z.int().min(200).max(599).optional().describe('answers a request of plain HTTP with this status'),
 };
@@ -62,7 +62,7 @@ const OPTIONS = {
   ...OF_MESSAGES,
   jitter: Duration.optional().describe('maximum deviation from the latency'),
   on: z
-    .enum(['request', 'answer'])
+    .enum(['request', 'response'])
     .optional()
     .describe(
       'one direction; default: both. For delay and status: before (default) or after the server has acted',
@@ -83,7 +83,7 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
   'lose-answer': {
     rank: 1,
     point: 'message',
-    fields: { lose: 'answer' },
+    fields: { lose: 'response' },
     description: 'its answer is lost',
     contrast: 'lose',
   },
@@ -104,14 +104,14 @@ const SWEEP_VARIANTS: Readonly<Record<string, SweepVariant>> = {
   half: {
     rank: 9,
     point: 'message',
-    fields: { lose: 'half-answer' },
+    fields: { lose: 'half-response' },
     description: 'half its answer arrives',
     contrast: 'lose-answer',
   },
   stall: {
     rank: 11,
     point: 'message',
-    fields: { delay: '10m', on: 'answer' },
+    fields: { delay: '10m', on: 'response' },
     description: 'its answer stalls',
     holdMs: 1_500,
     outlastsCalls: true,
@@ -148,7 +148,7 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
     exploreVariants: {
       'lost-answer': {
         rank: 1,
-        fields: { lose: 'answer', first: 20 },
+        fields: { lose: 'response', first: 20 },
         victims: 'dependencies',
         only: 'explore',
       },
@@ -160,12 +160,12 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
       does: 'A proxy disturbs the TCP traffic to the nodes. See [links](scenarios.md#links).',
       proof: 'The proxy has changed data or a connection of the project.',
     },
-    examples: ({ nodes: [first] }) => ({ latency: { nodes: [first], latency: 20 } }),
-    whyNot: (spec) =>
+    createExamples: ({ nodes: [first] }) => ({ latency: { nodes: [first], latency: 20 } }),
+    findUnsupportedReason: (spec) =>
       spec.predicate !== undefined && predicates === undefined
         ? 'its predicate exists only in the test that has injected it'
         : findProblem(spec),
-    make: (spec, { network }) => {
+    create: (spec, { network }) => {
       const about = { kind: 'link', means: inWords(spec), hitsMin: spec.reconnection ? 2 : 1 };
       const seen = new Set<string>();
       const fault = offered(network?.link?.(about, conditionsOf(spec, predicates, seen)));
@@ -192,7 +192,11 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
 export const link = linkWith();
 
 /** All links of the fault share one count of requests. @param seen gets the first words of some requests */
-export function conditionsOf(spec: LinkSpec, predicates?: Predicates, seen = new Set<string>()): ConditionOf {
+export function conditionsOf(
+  spec: LinkSpec,
+  predicates?: Predicates,
+  seen = new Set<string>(),
+): LinkConditionSelector {
   const action = actionOf(spec);
   const aim = action && aimed(action, spec, predicates);
   const decide: LinkCondition['decide'] = async (request) => {
@@ -221,7 +225,7 @@ function toxicOf(options: Options): LinkCondition {
 }
 
 function actionOf({ lose, delay, status, on = 'request' }: Options): Action | null {
-  if (lose !== undefined) return { at: directionOf(lose), do: lose === 'half-answer' ? 'halve' : 'lose' };
+  if (lose !== undefined) return { at: directionOf(lose), do: lose === 'half-response' ? 'halve' : 'lose' };
   if (delay !== undefined) return { at: directionOf(on), do: 'delay', ms: delay };
   return status === undefined ? null : { at: directionOf(on), do: 'replace', status };
 }

@@ -23,6 +23,6 @@ export const loss: FaultKind<InferSpec<typeof fields>> = {
     does: 'Drops packets at random.',
     proof: 'About as many packets are dropped as the fault demands (within 4 standard deviations).',
   },
-  examples: ({ nodes: [first] }) => ({ '20 %': { nodes: [first], percent: 20 } }),
-  make: (spec, { network }) => offered(network?.loss?.(spec)),
+  createExamples: ({ nodes: [first] }) => ({ '20 %': { nodes: [first], percent: 20 } }),
+  create: (spec, { network }) => offered(network?.loss?.(spec)),
 };

@@ -73,7 +73,7 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
     proof:
       'The rules have stopped packets of the nodes. Probes between all nodes fail only on the cut links.',
   },
-  examples: ({ nodes: names, ports: roles }) => {
+  createExamples: ({ nodes: names, ports: roles }) => {
     const [[first = '', second = ''], one] = [names, roles.slice(0, 1)];
     return {
       ...Object.fromEntries(
@@ -87,7 +87,7 @@ export const partition: FaultKind<InferSpec<typeof fields>> = {
       'one, reset': { grudges: isolate(names, first), how: 'reset' },
     };
   },
-  make: (spec, { network }) => offered(network?.cut?.(spec)),
+  create: (spec, { network }) => offered(network?.cut?.(spec)),
 };
 
 /** A partition of all nodes that clients use, in the order of the seed. */

@@ -19,11 +19,11 @@ export const powerLoss: FaultKind<NodesSpec> = {
     does: 'As `kill`, and the disk is shut down without a flush.',
     proof: 'A file that was written but not flushed is gone.',
   },
-  examples: ({ nodes }) => ({ 'all nodes': { nodes } }),
-  whyNot: (spec, { nodes }) => whyNotOnDisks(spec.nodes, nodes),
-  make: (spec, cluster) => {
+  createExamples: ({ nodes }) => ({ 'all nodes': { nodes } }),
+  findUnsupportedReason: (spec, { nodes }) => whyNotOnDisks(spec.nodes, nodes),
+  create: (spec, cluster) => {
     const disks = disksOf(spec.nodes, cluster.nodes);
-    return extendFault(kill.make(spec, cluster), {
+    return extendFault(kill.create(spec, cluster), {
       name: 'power-loss',
       means: 'the disks lose what was not flushed',
       before: async () => {

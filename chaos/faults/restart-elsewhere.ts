@@ -21,15 +21,15 @@ export const restartElsewhere: FaultKind<NodesSpec> = {
     does: 'Restarts the node with another IP address, or other ports.',
     proof: 'The address of the node has changed, and the node answers there if the lab knows a request.',
   },
-  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  make: (spec, cluster) => createFaultPerNode(spec.nodes, cluster.nodes, startElsewhere),
+  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  create: (spec, cluster) => createFaultPerNode(spec.nodes, cluster.nodes, startElsewhere),
 };
 
 function startElsewhere(node: ClusterNode): StepFault {
   let moved = { from: '', to: '' };
   // Whether a node without a known request gets ready there is a finding, and no evidence.
   const isThere = async (): Promise<readonly EvidenceCheck[]> => {
-    const answer = (await node.ask?.(ANSWER_LIMIT_MS)) ?? null;
+    const answer = (await node.probe?.(ANSWER_LIMIT_MS)) ?? null;
     return answer === null
       ? [{ claim: `${node.name} was started again`, holds: moved.to !== '' }]
       : [{ claim: `${node.name} answers at its new address`, holds: answer === 'answered' }];
@@ -40,7 +40,7 @@ function startElsewhere(node: ClusterNode): StepFault {
     inject: async () => {
       moved = await offered(node.startElsewhere?.());
     },
-    inForce: async () => [
+    checkActive: async () => [
       {
         claim: `${node.name} moved from ${moved.from} to ${moved.to}`,
         holds: moved.from !== moved.to,
@@ -48,6 +48,6 @@ function startElsewhere(node: ClusterNode): StepFault {
       ...(await isThere()),
     ],
     lift: async () => undefined,
-    healed: isThere,
+    checkHealed: isThere,
   });
 }

@@ -23,11 +23,11 @@ export const restart: FaultKind<InferSpec<typeof fields>> = {
     does: 'Sends SIGTERM or SIGKILL, and starts the node again.',
     proof: 'The node answers, and its process is newer than the fault.',
   },
-  examples: ({ nodes: [first] }) => ({
+  createExamples: ({ nodes: [first] }) => ({
     asked: { nodes: [first], how: 'sigterm' },
     killed: { nodes: [first], how: 'sigkill' },
   }),
-  make: (spec, cluster) => onProcesses(spec.nodes, cluster, stepsOf(spec)),
+  create: (spec, cluster) => onProcesses(spec.nodes, cluster, stepsOf(spec)),
 };
 
 function stepsOf({ how }: InferSpec<typeof fields>): ProcessSteps {

@@ -69,14 +69,15 @@ async function isProven(kind: 'wipe' | 'backup' | 'restore'): Promise<boolean> {
 /** @param start what the node does when it is started again */
 function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
   const cwd = path.dirname(path.dirname(file));
-  const onState = async (script: string) => String(execFileSync('bash', ['-ec', script], { cwd })).trim();
+  const runInStateDirectory = async (script: string) =>
+    String(execFileSync('bash', ['-ec', script], { cwd })).trim();
   let state = 'running';
   const become = (next: string) => async () => void (state = next);
   const node = {
     name: 'a',
     freezeMethods: ['sigstop'],
-    onState,
-    changeState: (change: StateChange) => changeFiles({ onState }, change),
+    runInStateDirectory,
+    changeState: (change: StateChange) => changeFiles({ runInStateDirectory }, change),
     status: async () => ({ state }),
     kill: become('stopped'),
     freeze: become('frozen'),
@@ -86,5 +87,5 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
       return { launchedAt: 0 };
     },
   };
-  return createInjector(BUILT_IN_FAULTS, { nodes: [node] } as unknown as Cluster).fault(spec);
+  return createInjector(BUILT_IN_FAULTS, { nodes: [node] } as unknown as Cluster).createFault(spec);
 }

@@ -60,12 +60,13 @@ function changing(name: StateChange, { label, base, means, proof, holds }: Chang
     effect: base === kill ? 'stopped' : 'frozen',
     destroysState: base === kill,
     docs: { does: `As \`${base.name}\`, and ${means}.`, proof },
-    examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+    createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
     // A backup freezes the node, and there is no restore without a backup.
-    whyNot: (spec, cluster) => (name === 'wipe' ? null : (freeze.whyNot?.(spec, cluster) ?? null)),
-    make: (spec, cluster) => {
+    findUnsupportedReason: (spec, cluster) =>
+      name === 'wipe' ? null : (freeze.findUnsupportedReason?.(spec, cluster) ?? null),
+    create: (spec, cluster) => {
       const affected = cluster.nodes.filter((node) => spec.nodes.includes(node.name));
-      return extendFault(base.make(spec, cluster), {
+      return extendFault(base.create(spec, cluster), {
         name,
         means,
         change: () => allOrFirstError(affected.map(check)),

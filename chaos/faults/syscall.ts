@@ -35,10 +35,10 @@ export const syscall: FaultKind<InferSpec<typeof fields>> = {
     does: 'Waits up to 5 s for the call. A node may end after an error, and is then started again.',
     proof: 'strace has seen the call.',
   },
-  examples: ({ nodes: [first] }) => ({
+  createExamples: ({ nodes: [first] }) => ({
     flush: { nodes: [first], call: 'fdatasync', file: '/var/lib/*/*/*/*.mdb' },
   }),
-  make: (spec, cluster) => {
+  create: (spec, cluster) => {
     const hit = new Set<string>();
     return onProcesses(spec.nodes, cluster, {
       kind: 'syscall',

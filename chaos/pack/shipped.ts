@@ -46,8 +46,14 @@ export function differencesOfSteps(
   const { scenario: name, verdict, seed, rounds, nodes } = results;
   // Such steps depend on the machine, or on what the user names.
   if (scenario.isRandom === true || scenario.withVariables !== undefined || verdict !== 'pass') return [];
-  const layout = target.layout(nodes.length);
-  const wanted = scenario.schedule({ layout, seed, rounds, durationMs: null, supports: () => null });
+  const layout = target.createLayout(nodes.length);
+  const wanted = scenario.schedule({
+    layout,
+    seed,
+    rounds,
+    durationMs: null,
+    findUnsupportedReason: () => null,
+  });
   const skipped = chapterLines.flatMap(({ value }) => (value.skipped === undefined ? [] : value.name));
   const planned = wanted.steps.flatMap((step) =>
     step.do === 'fault' && !skipped.includes(step.chapter ?? '') ? step : [],

@@ -248,7 +248,7 @@ function reasonsOf({ attempts }: Gate): Table {
 }
 
 /** Recoveries without a budget get a row too, because the slowest recovery of a gate is often among them. */
-function timesOf({ results, target: { budgetsSay } }: Gate, counted: readonly Attempt[]): Table {
+function timesOf({ results, target: { budgetsDescription } }: Gate, counted: readonly Attempt[]): Table {
   const all = counted
     .flatMap((one) => one.results.measurements)
     .filter(({ what, budgetMs }) => budgetMs !== null || isRecovery(what))
@@ -257,7 +257,7 @@ function timesOf({ results, target: { budgetsSay } }: Gate, counted: readonly At
   const kinds = Map.groupBy(all, ({ what, budgetMs }) => `${what} ${budgetMs}`);
   return {
     title: 'Measured times and budgets',
-    ...(budgetsSay !== undefined && results.backend !== 'simulated' && { note: budgetsSay }),
+    ...(budgetsDescription !== undefined && results.backend !== 'simulated' && { note: budgetsDescription }),
     head: cells('what', 'median', 'slowest', 'budget', 'met'),
     rows: Array.from(kinds.values(), (samples) => {
       const { what = '', budgetMs = null } = samples[0] ?? {};

@@ -78,7 +78,7 @@ export class Progress implements GateObserver {
   runStarted({ run, laterRuns, reason }: RunStart): void {
     const { target, nodes } = this.#options;
     this.#run = run;
-    this.#summarizer = target.createSummarizer?.(target.layout(nodes ?? run.nodes ?? null).nodes);
+    this.#summarizer = target.createSummarizer?.(target.createLayout(nodes ?? run.nodes ?? null).nodes);
     this.#scenarioNumber = this.#entries.findIndex((entry) => run.parts.includes(entry)) + 1;
     this.#estimate.startRun([run, ...laterRuns]);
 

@@ -94,9 +94,9 @@ export class TimelineBuilder {
     for (const label of [findMark(op), ...this.#workloads.map((workload) => workload.findMark?.(op))])
       if (typeof label === 'string') this.#marks.push({ at, label, node });
     if (FAULT_EVENT.is(op)) this.#fault(op);
-    const written = call?.outcome === 'ok' ? this.#visibility?.keyWrittenBy(call) : null;
+    const written = call?.outcome === 'ok' ? this.#visibility?.findWrittenKey(call) : null;
     if (written && this.#writes.size < WRITES_MAX) this.#writes.set(written, { ackedAt: at, seenAt: [] });
-    this.#writes.get(this.#visibility?.keySeenIn(op) ?? '')?.seenAt.push(at);
+    this.#writes.get(this.#visibility?.findSeenKey(op) ?? '')?.seenAt.push(at);
   }
 
   build(): Timeline {

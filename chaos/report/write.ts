@@ -18,7 +18,7 @@ import { TimelineBuilder } from './timeline.ts';
 /** As `run`, and writes the reports into its directory. */
 export async function runAndReport(options: RunOptions): Promise<Run> {
   const { target, nodes } = options;
-  const timeline = new TimelineBuilder(target.layout(nodes).nodes, target.workloads);
+  const timeline = new TimelineBuilder(target.createLayout(nodes).nodes, target.workloads);
   const ended = await run({
     ...options,
     listener: (op) => {

@@ -7,11 +7,11 @@ import { SharedCluster } from '../core/run/shared-cluster.ts';
 import { endProcess } from '../core/util/end-process.ts';
 import { errorMessage } from '../core/util/error-message.ts';
 import { UncaughtError } from '../core/util/interrupt.ts';
-import type { Invocation, Returned } from '../workloads/custom/host.ts';
+import type { Invocation, InvocationResult } from '../workloads/custom/host.ts';
 import { Session } from './session.ts';
 
 const CLEAN_UP_LIMIT_MS = 120_000;
-const GONE: Returned = { outcome: 'info', error: "the test's process has ended" };
+const GONE: InvocationResult = { outcome: 'info', error: "the test's process has ended" };
 
 const shared = new SharedCluster();
 let session = createSession();
@@ -49,7 +49,7 @@ async function perform(command: keyof Commands, args: readonly unknown[]): Promi
   }
 }
 
-async function invoke(invocation: Invocation, signal: AbortSignal): Promise<Returned> {
+async function invoke(invocation: Invocation, signal: AbortSignal): Promise<InvocationResult> {
   if (!process.connected) return GONE;
 
   lastInvocationId += 1;

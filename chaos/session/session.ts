@@ -118,14 +118,14 @@ export class Session implements Commands {
     throw new Error(describe(lines, await this.finish()));
   }
 
-  play(given: readonly UncheckedStep[]): Promise<void> {
+  run(given: readonly UncheckedStep[]): Promise<void> {
     const [steps, { nemesis }] = [this.#plan(given), this.#parts];
     if (!nemesis.isIdle) throw new TypeError('heal all faults before play');
     return this.#during(play(nemesis, steps));
   }
 
   async leader(): Promise<string | null> {
-    return (await this.#parts.lab.cluster.leader?.()) ?? null;
+    return (await this.#parts.lab.cluster.findLeader?.()) ?? null;
   }
 
   async status(name: string, wanted: Parameters<Commands['status']>[1]): ReturnType<Commands['status']> {

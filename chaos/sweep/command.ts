@@ -117,7 +117,7 @@ export async function sweep(target: Target, options: SweepCommandOptions): Promi
   const handBack = (finding: Finding): readonly string[] => {
     const steps = collapsed(stepsOf(finding.steps));
     const script = { ...finding, steps, words: variants.describeTrials(finding.steps) };
-    const inline = `steps: await lab.play(${code(steps)});`;
+    const inline = `steps: await lab.run(${code(steps)});`;
     if (options.out === null) return [inline];
     try {
       const frame = frameOf(target, options, state.slowestMs);

@@ -4,7 +4,7 @@ import { CallTracker } from '../core/history/call.ts';
 import { FAULT_EVENT, LAB_EVENTS } from '../core/history/events.ts';
 import { NotSteadyError } from '../core/lab.ts';
 import type { RunContext } from '../core/lab.ts';
-import type { ConditionOf } from '../core/link.ts';
+import type { LinkConditionSelector } from '../core/link.ts';
 import { play } from '../core/nemesis/play.ts';
 import type { ScheduledStep } from '../core/nemesis/schedule.ts';
 import { kindOf } from '../core/run/diagnosis.ts';
@@ -66,7 +66,7 @@ export class Player {
 
   /** Watches a clean run, and then one in which all connections begin anew. @throws NotSteadyError */
   async record(frame: Frame, seed: number): Promise<Pick<State, 'points' | 'slowestMs' | 'notes'>> {
-    const layout = this.#target.layout(this.#options.nodes);
+    const layout = this.#target.createLayout(this.#options.nodes);
     const [heard, onFiles, notes] = [[] as Heard[], [] as Point[], [] as string[]];
     let [slowestMs, isCustomOnly] = [0, false];
     const clean = await this.#run([], frame, seed, async ({ lab }) => {
@@ -128,7 +128,7 @@ export class Player {
           saidAt = nemesis.lab.history.now();
           this.#options.progress(`trial ${step.id + 1} of ${planned.length} in this run`);
         }
-        const isSupported = nemesis.whyNot([step]) === null;
+        const isSupported = nemesis.findUnsupportedReason([step]) === null;
         outcomes.push(isSupported ? 'held' : 'unsupported');
         if (isSupported) await play(nemesis, [step]);
         hasHung = !(await untilEnded());
@@ -231,7 +231,7 @@ async function listen(
   isFresh: boolean,
 ): Promise<{ slowestMs: number; isCustomOnly: boolean }> {
   const limit = heard.length + HEARD_MAX;
-  const conditionOf: ConditionOf = (link) => ({
+  const selectCondition: LinkConditionSelector = (link) => ({
     fresh: isFresh,
     decide: async (request) => {
       if (heard.length < limit)
@@ -239,7 +239,7 @@ async function listen(
       return null;
     },
   });
-  const fault = cluster.network?.link?.({ kind: 'link', means: 'recording' }, conditionOf);
+  const fault = cluster.network?.link?.({ kind: 'link', means: 'recording' }, selectCondition);
   await fault?.inject();
   const [calls, begun, ended] = [new CallTracker(), new Set<string>(), new Set<string>()];
   const [startedAt, seen] = [history.now(), { slowestMs: 0, isCustomOnly: true }];

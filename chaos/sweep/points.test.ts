@@ -94,7 +94,7 @@ it('makes of each trial a step that a scenario takes', () => {
   ]);
   expect(trials).toHaveLength(2 * 5 + 2 * 5 + 3 * 3);
   const source = JSON.stringify({ name: 'all', steps: trials.map((trial) => variants.toStep(trial, 0)) });
-  const target = { layout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
+  const target = { createLayout: () => LAYOUT, faults: BUILT_IN_FAULTS, workloads: [] };
   expect(readScenarioFile('all.yml', target, null, source).name).toBe('all');
 });
 

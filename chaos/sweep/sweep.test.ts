@@ -157,7 +157,7 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
   const categories = new CheckerCategories([
     recovery(null),
     staysUp,
-    ...callClaims.checkers({ 'calls-end': 1 }),
+    ...callClaims.createCheckers({ 'calls-end': 1 }),
   ]);
   const sweep = new Sweep(state, {
     ...fixed,

@@ -45,7 +45,7 @@ const CLAIMS = {
 export const callClaims: TargetWorkload = {
   name: 'calls',
   claims: Object.fromEntries(Object.entries(CLAIMS).map(([name, [schema]]) => [name, schema])),
-  checkers: (claims) =>
+  createCheckers: (claims) =>
     Object.entries(CLAIMS)
       .filter(([name]) => name in claims)
       .map(([name, [, claim, check]]): Checker => ({
@@ -57,7 +57,7 @@ export const callClaims: TargetWorkload = {
           const hasCalls = () => [seen.calls.length > 0, 'no call was made'] as const;
           return {
             add: () => undefined,
-            verdict: () => requireCoverage(check(seen, findBudgetMs(claims, name) ?? 0), hasCalls()),
+            evaluate: () => requireCoverage(check(seen, findBudgetMs(claims, name) ?? 0), hasCalls()),
           };
         },
       })),

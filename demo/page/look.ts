@@ -26,7 +26,7 @@ export function looksOf(view: RoomView): readonly Look[] {
   const groups = groupsOf(view.cluster);
   const groupOf = new Map(groups.flatMap((group, index) => group.nodes.map((name) => [name, index])));
   return view.cluster.nodes.map((node) => {
-    const condition = conditionOf(view, node);
+    const condition = selectCondition(view, node);
     const isOut =
       condition === 'killed' || condition === 'frozen' || condition === 'down' || condition === 'starting';
     return { node, group: isOut ? null : (groupOf.get(node.name) ?? null), condition, isOut };
@@ -47,7 +47,7 @@ export function letterOf(group: number | null): string {
 }
 
 /** The most serious condition of the node. */
-function conditionOf(view: RoomView, node: NodeView): Look['condition'] {
+function selectCondition(view: RoomView, node: NodeView): Look['condition'] {
   const lungs = new Set<CutLung>();
   for (const { request } of faultsInForce(view)) {
     if (request.kind === 'kill' && request.node === node.name) return 'killed';

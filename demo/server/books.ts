@@ -60,7 +60,7 @@ export class Books {
 
   /** The verdicts so far. Most are `unknown` until the session is closed. */
   check(): readonly CheckView[] {
-    const views = this.#checkers.verdicts().map(({ checker: name, verdict }) => ({ name, verdict }));
+    const views = this.#checkers.evaluate().map(({ checker: name, verdict }) => ({ name, verdict }));
     this.#checks = { at: this.#lab.history.now(), views };
     return views;
   }

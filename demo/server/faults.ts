@@ -125,13 +125,13 @@ export class Faults {
     const { history } = nemesis.lab;
     this.#validate(request);
     const spec = specOf(request, this.#cluster);
-    const reason = this.#cluster.supports(spec);
+    const reason = this.#cluster.findUnsupportedReason(spec);
     if (reason !== null) throw new RoomRefusal(reason, `Esta falha não é possível aqui (${reason}).`);
     const fault = await nemesis.inject({ do: 'fault', id, at: 0, holdMs: 0, spec });
     if (fault.begunAt === null) throw new Error((await fault.heal()).doubts.join('; '));
     const heal = () =>
-      fault.heal().then(({ liftedAt, inForce }) => ({ at: history.epochMsOf(liftedAt), inForce }));
-    return { ...fault, from: history.epochMsOf(fault.begunAt), heal };
+      fault.heal().then(({ liftedAt, inForce }) => ({ at: history.toEpochMs(liftedAt), inForce }));
+    return { ...fault, from: history.toEpochMs(fault.begunAt), heal };
   }
 
   async #killLedger(name: string): Promise<Begun> {

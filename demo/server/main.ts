@@ -89,7 +89,7 @@ async function start(args: Run, progress: (line: string) => void, signal: AbortS
         runId,
         progress,
         signal,
-        died,
+        onDeath: died,
       });
     }
     case 'compose': {

@@ -109,7 +109,7 @@ export class Sessions {
         ...one,
         open: one.name === 'ledger' ? open : () => null,
       })),
-      open: async ({ died }) => {
+      open: async ({ onDeath: died }) => {
         const forward = (event: Event): void => died((event as CustomEvent<Death>).detail);
         this.#deaths.addEventListener('died', forward, { signal: ended.signal });
         return { cluster, images: [], release: () => undefined };

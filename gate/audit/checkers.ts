@@ -83,11 +83,11 @@ class LivenessChecking implements CheckerState {
     if (OBSERVED.audit.is(op) && op.value.check === this.#options.name) this.#audits.push(op);
   }
 
-  applies(): boolean {
+  isApplicable(): boolean {
     return this.#recoveryCount > 0 && (this.#isSupported || this.#audits.length > 0);
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const failed = this.#audits.filter(({ value }) => value.problems.length > 0);
     const violations = failed
       .filter(({ time, value }) => !this.#clock.isTooStarved(value.from, time))
@@ -117,8 +117,8 @@ function restrictToRunsWith(faultKind: string, checker: Checker): Checker {
           hasFault ||= FAULT_EVENT.is(op) && op.value.spec.kind === faultKind;
           checking.add(op);
         },
-        applies: () => hasFault,
-        verdict: () => checking.verdict(),
+        isApplicable: () => hasFault,
+        evaluate: () => checking.evaluate(),
       };
     },
   };

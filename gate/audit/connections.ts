@@ -59,7 +59,7 @@ function parseRemoteAddresses(table: string): readonly string[] {
 
 async function readSocketTable(cluster: OwnCluster, name: string): Promise<string> {
   if (cluster.backend === 'processes') return readFile('/proc/net/tcp', 'utf8');
-  return (await cluster.nodes.find((node) => node.name === name)?.inside('cat /proc/net/tcp')) ?? '';
+  return (await cluster.nodes.find((node) => node.name === name)?.runInside('cat /proc/net/tcp')) ?? '';
 }
 
 /** A process dials the lab's proxy of each link, and a container dials the other container. */

@@ -33,7 +33,7 @@ export const auditWorkload: TargetWorkload = {
   name: 'audit',
   // Scenario files of version 2.0 may have this claim. It changes nothing, because its checker always runs.
   claims: { [revokedStaysOut.name]: Claim },
-  checkers: () => [
+  createCheckers: () => [
     linksRecover,
     writesRecover,
     healthRecovers,

@@ -28,5 +28,5 @@ async function readKeyFile(cluster: ContainerCluster | ProcessCluster): Promise<
 
   const node = cluster.nodes.find(({ state }) => state === 'running');
   if (node === undefined) throw new Error('no node runs, so the lab cannot read the key file');
-  return node.inside('cat "$AETHEL_CLUSTER_KEY_FILE"');
+  return node.runInside('cat "$AETHEL_CLUSTER_KEY_FILE"');
 }

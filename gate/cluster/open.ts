@@ -15,7 +15,7 @@ export type OpenedCluster = LatticeCluster &
   Injector;
 /** A cluster of real nodes. */
 export type RealCluster = Extract<OpenedCluster, { readonly backend: Backend }>;
-export type RealNode = LatticeNode & Required<Pick<LatticeNode, 'onState'>>;
+export type RealNode = LatticeNode & Required<Pick<LatticeNode, 'runInStateDirectory'>>;
 
 /** Only the process backend reads `command`, `main` and `mainEnv`, and only the simulated one `seed`. */
 export type OpenOptions = LatticeOptions &

@@ -22,7 +22,7 @@ async function isProvenAfter(failures: string[]): Promise<boolean> {
   const cluster = {
     nodes: [{ name: 'node1', stateDirectory: '/state', runCommand }],
   } as unknown as OwnCluster;
-  const fault = saveBackup.make({ kind: 'save-backup', nodes: ['node1'] }, cluster);
+  const fault = saveBackup.create({ kind: 'save-backup', nodes: ['node1'] }, cluster);
   return fault.inject().then(
     async () => (await fault.evidence()).ok,
     () => false,

@@ -21,30 +21,30 @@ const OTHER_BACKUP_WAIT = { everyMs: 250, budgetMs: 10_000 };
 export const saveBackup: FaultKind<NodesSpec, OwnCluster> = {
   name: 'save-backup',
   label: 'aethel backup',
-  needs: 'onState',
+  needs: 'runInStateDirectory',
   effect: 'none',
   docs: {
     does: 'Runs `aethel backup` at the node, which goes on serving.',
     proof: 'The command has verified the backup.',
   },
-  whyNot: whyNotOwn,
-  make: (spec, cluster) => createFaultPerNode<OwnNode>(spec.nodes, cluster.nodes, createBackupStep),
+  findUnsupportedReason: whyNotOwn,
+  create: (spec, cluster) => createFaultPerNode<OwnNode>(spec.nodes, cluster.nodes, createBackupStep),
 };
 
 export const restoreBackup: FaultKind<NodesSpec, OwnCluster> = {
   name: 'restore-backup',
   label: 'old backup restored',
-  needs: 'onState',
+  needs: 'runInStateDirectory',
   effect: 'stopped',
   destroysState: true,
   docs: {
     does: 'As `kill`, and `aethel restore --replace` goes back to the last `save-backup`.',
     proof: 'The command has succeeded, and the checksum of the store has changed.',
   },
-  whyNot: whyNotOwn,
-  make: (spec, cluster) =>
+  findUnsupportedReason: whyNotOwn,
+  create: (spec, cluster) =>
     createFaultPerNode<OwnNode>(spec.nodes, cluster.nodes, (node) =>
-      extendFault(killFault.make({ kind: killFault.name, nodes: [node.name] }, cluster), {
+      extendFault(killFault.create({ kind: killFault.name, nodes: [node.name] }, cluster), {
         name: 'restore-backup',
         means: 'aethel restore --replace goes back to the last backup',
         change: () => restoreStore(node),
@@ -61,9 +61,9 @@ function createBackupStep(node: OwnNode): StepFault {
       await saveBackupWhenFree(node);
       checks.push({ claim: `${node.name} has a verified backup`, holds: true });
     },
-    inForce: async () => checks,
+    checkActive: async () => checks,
     lift: async () => undefined,
-    healed: async () => checks,
+    checkHealed: async () => checks,
   });
 }
 
@@ -83,9 +83,9 @@ async function saveBackupWhenFree(node: OwnNode): Promise<void> {
 }
 
 async function restoreStore(node: OwnNode): Promise<readonly EvidenceCheck[]> {
-  const before = await node.onState(STORE_CHECKSUM);
+  const before = await node.runInStateDirectory(STORE_CHECKSUM);
   await node.runCommand(['restore', getBackupPath(node), '--replace']);
-  const after = await node.onState(STORE_CHECKSUM);
+  const after = await node.runInStateDirectory(STORE_CHECKSUM);
   return [{ claim: `${node.name}: checksum of its store ${before} → ${after}`, holds: before !== after }];
 }
 

@@ -35,13 +35,13 @@ export const failpoint: FaultKind<Spec, OwnCluster> = {
     does: 'The nodes share the failpoints. At each, a node sleeps once, and then kills itself and starts again.',
     proof: 'The node logs each crash at its point, and then a new start.',
   },
-  whyNot: (spec, cluster) =>
+  findUnsupportedReason: (spec, cluster) =>
     whyNotOwn(spec, cluster) ??
-    cluster.lacks('onState') ??
+    cluster.explainMissingCapability('runInStateDirectory') ??
     (spec.nodes.length < (spec.points ?? POINTS).filter(needsKeyChange).length
       ? 'each failpoint of a key change needs a node of its own'
       : null),
-  make: ({ nodes: names, points = POINTS }, cluster) => {
+  create: ({ nodes: names, points = POINTS }, cluster) => {
     const chosen = names.flatMap((name) => [...cluster.nodes].filter((node) => node.name === name));
     const visits = dealt(points, chosen.length).flatMap((own, i) =>
       chosen[i] === undefined || own.length === 0 ? [] : new Visit(chosen[i], own),
@@ -53,9 +53,9 @@ export const failpoint: FaultKind<Spec, OwnCluster> = {
         await waitForAll(visits.map((visit) => visit.arm(visit.points)));
         await waitForAll([...visits.map((visit) => visit.follow()), changeKeyTwice(cluster, visits)]);
       },
-      inForce: async () => (await Promise.all(visits.map((visit) => visit.checks()))).flat(),
+      checkActive: async () => (await Promise.all(visits.map((visit) => visit.checks()))).flat(),
       lift: async () => void (await waitForAll(visits.map((visit) => visit.end()))),
-      healed: async () =>
+      checkHealed: async () =>
         visits.map(({ node }) => ({ claim: `${node.name} runs again`, holds: node.state === 'running' })),
     });
   },
@@ -106,18 +106,20 @@ class Visit {
     const log = await node.logs();
     if (!log.includes(FAILPOINT_LOG.on)) throw new FaultError(`${node.name} was started without failpoints`);
     const script = `printf '${points.map((point) => `${point} ${ACTIONS}\\n`).join('')}' >${FAILPOINTS_FILE}`;
-    await ('inside' in node ? node.inside(`cd ${node.stateDirectory} && ${script}`) : node.onState(script));
+    await ('runInside' in node
+      ? node.runInside(`cd ${node.stateDirectory} && ${script}`)
+      : node.runInStateDirectory(script));
     [this.#logFrom, this.starts, this.#startsWanted] = [log.length, 0, points.length + 1];
     node.expectsSigkill = true;
     // From inside, so that the restart policy applies. The command ends with its container.
-    await ('inside' in node ? node.inside('kill -KILL -1').catch(() => undefined) : node.kill());
+    await ('runInside' in node ? node.runInside('kill -KILL -1').catch(() => undefined) : node.kill());
   }
 
   /** Waits for the last start. A container has its restart policy; a process needs the lab. */
   async follow(): Promise<void> {
     const { node } = this;
     await poll(async () => {
-      if (!('inside' in node))
+      if (!('runInside' in node))
         await node.start().catch((error: unknown) => {
           if (!(error instanceof NodeStartError && error.detail.includes(FAILPOINT_LOG.fires))) throw error;
         });
@@ -139,9 +141,9 @@ class Visit {
     const { node } = this;
     if (this.starts < this.#startsWanted) await this.arm([]).then(() => this.follow());
     // The lab must have seen the last crash before it stops expecting one.
-    if ('inside' in node) await node.refresh();
+    if ('runInside' in node) await node.refresh();
     node.expectsSigkill = false;
-    if ('inside' in node) await node.untilServing();
+    if ('runInside' in node) await node.untilServing();
   }
 
   async #lines(message: string): Promise<readonly string[]> {

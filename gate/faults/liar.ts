@@ -30,9 +30,9 @@ export const liar: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
     proof:
       'The new node sends false messages, such as wrong roots. Its log lists each kind that it has sent.',
   },
-  examples: () => ({ 'one lie': { lies: ['covers'], eachMs: 1_000 } }),
-  whyNot: whyNotOwn,
-  make: lying,
+  createExamples: () => ({ 'one lie': { lies: ['covers'], eachMs: 1_000 } }),
+  findUnsupportedReason: whyNotOwn,
+  create: lying,
 };
 
 function lying({ lies, eachMs }: InferSpec<typeof fields>, cluster: OwnCluster): StepFault {
@@ -64,10 +64,10 @@ function lying({ lies, eachMs }: InferSpec<typeof fields>, cluster: OwnCluster):
       // The fault is in force from the first lie on. The liar needs a link before it can send one.
       await poll(async () => ((await readLog()).missing.length < lies.length ? true : null), FIRST_LIE);
     },
-    inForce: told,
+    checkActive: told,
     lift: async () => {
       if (member !== null) await cluster.shrink();
     },
-    healed: async () => [{ claim: 'the liar is gone', holds: member?.state !== 'running' }],
+    checkHealed: async () => [{ claim: 'the liar is gone', holds: member?.state !== 'running' }],
   });
 }

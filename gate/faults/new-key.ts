@@ -29,9 +29,9 @@ export const newKey: FaultKind<FaultSpec, OwnCluster> = {
     proof:
       'Each running node accepts a handshake with the new key, and in the end refuses one with the old key.',
   },
-  examples: () => ({ 'all nodes': {} }),
-  whyNot: whyNotOwn,
-  make: (_, cluster) => createKeyChange(cluster),
+  createExamples: () => ({ 'all nodes': {} }),
+  findUnsupportedReason: whyNotOwn,
+  create: (_, cluster) => createKeyChange(cluster),
 };
 
 function createKeyChange(cluster: OwnCluster): StepFault {
@@ -75,7 +75,7 @@ function createKeyChange(cluster: OwnCluster): StepFault {
       await cluster.administer('key', 'use');
       mayRemoveAt = performance.now() + USE_MS;
     },
-    inForce: () => waitForNodes(ACCEPTED),
+    checkActive: () => waitForNodes(ACCEPTED),
     lift: async () => {
       if (change === null) return;
       await delay(Math.max(0, mayRemoveAt - performance.now()));
@@ -83,6 +83,6 @@ function createKeyChange(cluster: OwnCluster): StepFault {
       await waitForNodes(REFUSED);
       getExclusions(cluster).removedKeys.push(change.oldKey);
     },
-    healed: () => waitForNodes(REFUSED),
+    checkHealed: () => waitForNodes(REFUSED),
   });
 }

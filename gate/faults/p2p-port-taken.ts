@@ -20,9 +20,9 @@ export const p2pPortTaken: FaultKind<NodesSpec, OwnCluster> = {
     does: 'The node restarts while another process holds its P2P port.',
     proof: 'A process of the lab holds the port, and has held it since before the start of the node.',
   },
-  examples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
-  whyNot: whyNotOwn,
-  make: (spec, cluster) =>
+  createExamples: ({ nodes: [first] }) => ({ 'one node': { nodes: [first] } }),
+  findUnsupportedReason: whyNotOwn,
+  create: (spec, cluster) =>
     cluster.backend === 'containers'
       ? createFaultPerNode(spec.nodes, cluster.nodes, (node) => taken(node, inContainer(node)))
       : createFaultPerNode(spec.nodes, cluster.nodes, (node) =>
@@ -49,14 +49,14 @@ function taken(node: ClusterNode, holder: Holder): StepFault {
         if (!(error instanceof NodeStartError)) throw error;
       });
     },
-    inForce: async () => [
+    checkActive: async () => [
       { claim: `${node.name}: another process holds its P2P port`, holds: await holder.holds() },
     ],
     lift: async () => {
       await holder.release();
       await node.start();
     },
-    healed: async () => [
+    checkHealed: async () => [
       { claim: `${node.name}: the lab has released its P2P port`, holds: !(await holder.holds()) },
     ],
   });
@@ -78,7 +78,7 @@ function inContainer(node: LatticeContainer): Holder {
 open my $pid, ">", "/tmp/holder"; print $pid $$; close $pid; sleep`;
   const script = `[ -e ${over} ] || perl -MIO::Socket::INET -e '${hold}' && exec aethel`;
   const signal = (name: string): Promise<boolean> =>
-    node.inside(`kill -${name} $(cat /tmp/holder) 2>/dev/null && echo yes; true`).then(
+    node.runInside(`kill -${name} $(cat /tmp/holder) 2>/dev/null && echo yes; true`).then(
       (said) => said === 'yes',
       () => false,
     );
@@ -86,7 +86,7 @@ open my $pid, ">", "/tmp/holder"; print $pid $$; close $pid; sleep`;
     take: () => node.recreate({ entrypoint: ['sh', '-c', script] }),
     holds: () => signal('0'),
     release: async () => {
-      await node.inside(`touch ${over}`).catch(() => undefined);
+      await node.runInside(`touch ${over}`).catch(() => undefined);
       await signal('KILL');
     },
   };

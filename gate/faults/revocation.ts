@@ -42,8 +42,8 @@ export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
     does: 'An extra node joins and is killed. The next `revocation` revokes it, and may then overlap a partition.',
     proof: 'It had a link on each lung and exchanged writes with a member.',
   },
-  whyNot: whyNotOwn,
-  make(_, cluster) {
+  findUnsupportedReason: whyNotOwn,
+  create(_, cluster) {
     const checks: EvidenceCheck[] = [];
     return new StepFault({
       name: 'extra-member',
@@ -51,9 +51,9 @@ export const extraMember: FaultKind<FaultSpec, OwnCluster> = {
       inject: async () => {
         getExclusions(cluster).awaitingRevocation.push(await addExtraMember(cluster, checks));
       },
-      inForce: async () => checks,
+      checkActive: async () => checks,
       lift: async () => undefined,
-      healed: async () => [{ claim: 'the member stays down, so there is nothing to lift', holds: true }],
+      checkHealed: async () => [{ claim: 'the member stays down, so there is nothing to lift', holds: true }],
     });
   },
 };
@@ -67,9 +67,9 @@ export const revocation: FaultKind<FaultSpec, OwnCluster> = {
     does: 'An extra node joins, and is revoked while it is down. It then runs unchanged until a later one replaces it.',
     proof: 'It had a link on each lung and exchanged writes with a member. The revocation was accepted.',
   },
-  examples: () => ({ 'an extra member': {} }),
-  whyNot: whyNotOwn,
-  make: (_, cluster) => createRevocation(cluster),
+  createExamples: () => ({ 'an extra member': {} }),
+  findUnsupportedReason: whyNotOwn,
+  create: (_, cluster) => createRevocation(cluster),
 };
 
 /** The keys that a revoked member writes begin with `own`, and those that it must never get begin with `secret`. */
@@ -122,9 +122,11 @@ function createRevocation(cluster: OwnCluster): StepFault {
       const isDropped = await poll(async () => (await isDroppedByAll(cluster, extra)) || null, SPREAD);
       if (isDropped) await startRevokedMember(cluster, extra);
     },
-    inForce: async () => checks,
+    checkActive: async () => checks,
     lift: async () => undefined,
-    healed: async () => [{ claim: 'a revocation is permanent, so there is nothing to lift', holds: true }],
+    checkHealed: async () => [
+      { claim: 'a revocation is permanent, so there is nothing to lift', holds: true },
+    ],
   });
 }
 
@@ -132,7 +134,7 @@ function createRevocation(cluster: OwnCluster): StepFault {
 async function addExtraMember(cluster: OwnCluster, checks: EvidenceCheck[]): Promise<RevokedMember> {
   extraMemberCount += 1;
   const node = await cluster.startDetached(`revoked${extraMemberCount}`);
-  const seed = Buffer.from(await node.onState('base64 <identity.key'), 'base64');
+  const seed = Buffer.from(await node.runInStateDirectory('base64 <identity.key'), 'base64');
   const extra = { node, identity: identityFromSeed(seed), records: [], isRetired: false };
   await cluster.bank?.admitNewcomers([...cluster.nodes, node]);
   checks.push(...(await checkMembership(cluster, extra)));

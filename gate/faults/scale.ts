@@ -15,11 +15,14 @@ export const scale: FaultKind<InferSpec<typeof fields>, OwnCluster> = {
   label: 'scaling',
   fields,
   effect: 'stopped',
-  affects: ({ to }, names) => names.slice(to),
+  listAffectedNodes: ({ to }, names) => names.slice(to),
   docs: { does: 'New nodes start, or some nodes stop.', proof: 'As many nodes answer as there should be.' },
-  examples: ({ nodes }) => ({ 'one more': { to: nodes.length + 1 }, 'one fewer': { to: nodes.length - 1 } }),
-  whyNot: whyNotOwn,
-  make: (spec, cluster) => scaled(spec.to, cluster),
+  createExamples: ({ nodes }) => ({
+    'one more': { to: nodes.length + 1 },
+    'one fewer': { to: nodes.length - 1 },
+  }),
+  findUnsupportedReason: whyNotOwn,
+  create: (spec, cluster) => scaled(spec.to, cluster),
 };
 
 function scaled(to: number, cluster: OwnCluster): StepFault {
@@ -39,11 +42,11 @@ function scaled(to: number, cluster: OwnCluster): StepFault {
       for (let count = from; count < to; count += 1) await cluster.grow();
       for (const node of leaving) await node.stop();
     },
-    inForce: () => counted(to),
+    checkActive: () => counted(to),
     lift: async () => {
       for (let count = from; count < to; count += 1) await cluster.shrink();
       for (const node of leaving) await node.start();
     },
-    healed: () => counted(from),
+    checkHealed: () => counted(from),
   });
 }

@@ -9,7 +9,7 @@ it('starts the cluster with the image that `from` names', () => {
 });
 
 it('does not call a restart an upgrade', () => {
-  expect(upgrade.whyNot?.(spec, { backend: 'containers' } as ContainerCluster)).toBe(
+  expect(upgrade.findUnsupportedReason?.(spec, { backend: 'containers' } as ContainerCluster)).toBe(
     'an upgrade needs the name of another image',
   );
 });

@@ -31,8 +31,8 @@ export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
     does: 'Containers keep their data and change `from` an image to your checkout, or to an `image` and back.',
     proof: 'Each node runs the requested image and answers.',
   },
-  examples: ({ nodes: names }) => ({ 'all nodes': { nodes: names, image: NEXT_IMAGE } }),
-  whyNot: (spec, cluster) => {
+  createExamples: ({ nodes: names }) => ({ 'all nodes': { nodes: names, image: NEXT_IMAGE } }),
+  findUnsupportedReason: (spec, cluster) => {
     const reason =
       (cluster as Cluster).backend === 'processes' ? 'processes run no image' : whyNotOwn(spec, cluster);
     if (reason !== null) return reason;
@@ -40,7 +40,7 @@ export const upgrade: FaultKind<InferSpec<typeof fields>, ContainerCluster> = {
       return spec.from === undefined ? 'an upgrade needs the name of another image' : null;
     return cluster.hasImage(spec.image) ? null : `the engine has no image ${spec.image}`;
   },
-  make: (spec, cluster) => {
+  create: (spec, cluster) => {
     const upgraded = cluster.nodes.filter(({ name }) => spec.nodes.includes(name));
     return changed(upgraded, spec.image ?? cluster.image, spec.image !== undefined);
   },
@@ -69,10 +69,10 @@ function changed(upgraded: readonly LatticeContainer[], image: string, goesBack:
         await node.changeImage(image);
       }
     },
-    inForce: () => checks(false),
+    checkActive: () => checks(false),
     lift: async () => {
       if (goesBack) for (const [node, original] of originals) await node.changeImage(original);
     },
-    healed: () => checks(goesBack),
+    checkHealed: () => checks(goesBack),
   });
 }

@@ -48,7 +48,7 @@ const PAID = [
 
 it('passes a sound history, and nothing without payments', () => {
   expect(verdicts()).toEqual([]);
-  expect(new CheckerSet(LEDGER_CHECKERS, NODES).verdicts().map(({ verdict }) => verdict)).toEqual(
+  expect(new CheckerSet(LEDGER_CHECKERS, NODES).evaluate().map(({ verdict }) => verdict)).toEqual(
     Array(5).fill('unknown'),
   );
 });
@@ -242,7 +242,7 @@ function verdicts({
   const checkers = new CheckerSet(LEDGER_CHECKERS, NODES);
   for (const op of lines.flatMap((one) => ('process' in one ? one : opsOfPayment(one)))) checkers.add(op);
   return checkers
-    .verdicts()
+    .evaluate()
     .flatMap(({ checker, verdict }) => (verdict === 'pass' ? [] : `${checker} ${verdict}`));
 }
 

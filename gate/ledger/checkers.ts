@@ -23,7 +23,7 @@ function checker(name: string, claim: string, judge: (payments: Payments) => Fin
     claim,
     begin: (_nodes, share) => {
       const payments = share(Payments);
-      return { add: () => undefined, verdict: () => judge(payments) };
+      return { add: () => undefined, evaluate: () => judge(payments) };
     },
   };
 }

@@ -15,7 +15,7 @@ export const paymentsGoOn: Checker = {
   begin: (_nodes, share) => {
     const seen = { payments: share(Payments), pauses: share(Pauses), reachability: share(Reachability) };
     const clock = share(UnstarvedClock);
-    return { add: () => undefined, verdict: () => clock.qualify(judge(seen, clock)) };
+    return { add: () => undefined, evaluate: () => clock.qualify(judge(seen, clock)) };
   },
 };
 

@@ -23,7 +23,7 @@ export function ledgerWorkload(program?: string): TargetWorkload {
     name: 'ledger',
     claims: { ledger: Claim },
     actions: PROCESS_FAULTS,
-    checkers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
+    createCheckers: (claims) => ('ledger' in claims ? LEDGER_CHECKERS : []),
     lanes: [createOutcomeLane(PAY.f)],
     open(lab, schedule) {
       const context = contextOf(lab, schedule);
@@ -48,12 +48,12 @@ export function ledgerWorkload(program?: string): TargetWorkload {
         start: () => begin(schedule),
         beginChapter: begin,
         endChapter: () => end(true),
-        action({ action, nodes, fields }) {
+        findAction({ action, nodes, fields }) {
           const fault = findProcessFault(action);
           if (fault === null) return null;
           const isPossible = nodes.every((node) => homes.includes(node));
           return {
-            whyNot: isPossible
+            findUnsupportedReason: isPossible
               ? (whyNoLedger(context) ?? fault.unsupportedReason)
               : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
             async perform(hold) {
@@ -65,7 +65,7 @@ export function ledgerWorkload(program?: string): TargetWorkload {
                 for (const target of targets) {
                   const checks = await fault.inject(payers, target, fields);
                   if (checks !== undefined)
-                    lab.proof(`${action}: in effect`, createEvidence(checks, { count: 0, bytes: 0 }));
+                    lab.recordProof(`${action}: in effect`, createEvidence(checks, { count: 0, bytes: 0 }));
                 }
                 await hold();
               } finally {
@@ -94,7 +94,7 @@ function whyNoLedger({ cluster: { backend, nodes } }: Context): string | null {
 }
 
 /** @returns a function that ends a round: it records each site's longest pause since the round's first failure */
-function measurePauses({ history, measured }: Context, { gateways }: Payers): () => void {
+function measurePauses({ history, recordMeasurement: measured }: Context, { gateways }: Payers): () => void {
   const pauses = new Pauses();
   let [from, failures] = [Infinity, [] as string[]];
   history.listen((op) => {

@@ -40,7 +40,7 @@ export async function untilNoticed(context: Context, spec: FaultSpec): Promise<n
 export function measureInForce(context: Context, fault: FaultInForce): void {
   const { spec, begunAt: from, noticedAt, id: round } = fault;
   if (noticedAt !== null)
-    context.measured({
+    context.recordMeasurement({
       what: 'killed → noticed by all other nodes',
       from,
       ms: noticedAt - from,
@@ -56,7 +56,7 @@ export function measureInForce(context: Context, fault: FaultInForce): void {
     names.every((other) => other === node || isCut(grudges, node, other));
   for (const node of names.filter(isAlone)) {
     const at = context.reachability.reportedAt(node, mode, from);
-    context.measured({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
+    context.recordMeasurement({ what: modeAfterCut(node, mode), from, ms: at - from, budgetMs, round });
     if (mode === 'HTTP') measureFirstOverHttp(context, fault, node);
   }
 }
@@ -71,7 +71,7 @@ function measureFirstOverHttp(
   const outgoing = crossing.filter((fact) => fact.node === node).flatMap(arrivals);
   const incoming = crossing.flatMap((fact) => fact.seenAt.get(node) ?? []);
   const record = (what: string, times: readonly number[]): void =>
-    context.measured({ what, from, ms: Math.min(...times) - from, budgetMs: null, round });
+    context.recordMeasurement({ what, from, ms: Math.min(...times) - from, budgetMs: null, round });
   record('P2P cut → first write over HTTP, outgoing', outgoing);
   record('P2P cut → first write over HTTP, incoming', incoming);
 }
@@ -87,7 +87,7 @@ export function measureLifted(
 ): void {
   const { facts, history, members } = context;
   if (spec.kind === 'kill')
-    context.measured({
+    context.recordMeasurement({
       what: 'restarted → accepts requests',
       from: liftedAt,
       ms: history.now() - liftedAt,
@@ -98,7 +98,7 @@ export function measureLifted(
   if (spec.kind !== 'partition' || lungsOf(spec) === 'both') return;
   const during = facts.facts.filter(({ ackedAt }) => ackedAt >= from && ackedAt < liftedAt);
   const names = members.map(({ node }) => node.name);
-  context.measured({
+  context.recordMeasurement({
     what: 'longest time until a new write was visible',
     ...(longestUnseen(during, names, history.now()) ?? { from, ms: 0 }),
     budgetMs: BUDGETS_MS.unseen,

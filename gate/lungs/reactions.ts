@@ -25,7 +25,7 @@ export class Reactions {
     this.#context = context;
   }
 
-  /** Call it before the injection. The fault must stay in force until `inForce` has resolved. */
+  /** Call it before the injection. The fault must stay in force until `onActive` has resolved. */
   async watch(
     injection: Injection,
     claims: RunClaims,

@@ -41,7 +41,7 @@ export const lungsWorkload: TargetWorkload = {
     ...Object.fromEntries(CHOICES.map(({ name }) => [name, Claim])),
     recovery: z.union([z.literal('budget').transform(() => BUDGETS_MS.recovery), durationSchema]).optional(),
   },
-  checkers: (claims) => [
+  createCheckers: (claims) => [
     modeHonesty,
     modeTraffic,
     carried,
@@ -98,13 +98,13 @@ class LungClients implements WorkloadClients {
     noticing.catch(() => undefined);
     let fault: FaultInForce | null = null;
     return {
-      inForce: async ({ begunAt, completeAt, hold }) => {
+      onActive: async ({ begunAt, completeAt, hold }) => {
         fault = { id, spec, begunAt, completeAt, noticedAt: await noticing };
         await hold();
         await reaction.inForce();
         if (isAlone()) measureInForce(context, fault);
       },
-      healed: async (at) => {
+      onHealed: async (at) => {
         if (isAlone() && fault !== null) measureLifted(context, fault, at);
         await reaction.healed();
       },
@@ -130,7 +130,7 @@ class LungClients implements WorkloadClients {
       untilSeen(context, fresh),
     ]);
     const recoveredAt = history.add(LAB_EVENTS.mark.op('recovered'), Math.max(backAt, seenAt));
-    context.measured({
+    context.recordMeasurement({
       what: RECOVERY,
       from: healedAt,
       ms: recoveredAt - healedAt,

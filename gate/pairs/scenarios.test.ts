@@ -7,7 +7,7 @@ import { layoutOf } from '../ledger/layout.ts';
 import { LATTICE_SCHEMA } from '../schema.ts';
 import { ALL_PAIRS, pairsSample } from './scenarios.ts';
 
-const LAYOUT = LATTICE_SCHEMA.layout(null);
+const LAYOUT = LATTICE_SCHEMA.createLayout(null);
 const SEEDS = fc.nat();
 /** The kind of fault by which each of the eight can be recognised. */
 const KINDS = [
@@ -108,7 +108,9 @@ describe('the sample of pairs', () => {
 });
 
 function planRounds(scenario: Scenario, seed: number, supports = (_spec: FaultSpec): string | null => null) {
-  return roundsOf(scenario.schedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, supports }));
+  return roundsOf(
+    scenario.schedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, findUnsupportedReason: supports }),
+  );
 }
 
 function planAllRounds(seed: number): readonly (readonly ScheduledStep[])[] {

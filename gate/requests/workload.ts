@@ -27,7 +27,7 @@ export const REQUEST_CHECKERS: readonly Checker[] = [
 
 export const requestsWorkload: TargetWorkload = {
   name: 'requests',
-  checkers: () => REQUEST_CHECKERS,
+  createCheckers: () => REQUEST_CHECKERS,
   open: (lab, schedule) => (lab.cluster.backend === 'simulated' ? null : clientsOf(contextOf(lab, schedule))),
 };
 
@@ -66,7 +66,7 @@ function ifClosed(checker: Checker): Checker {
           if (OBSERVED.probe.is(op) && op.value.check === checker.name && !op.value.what.includes('/backup'))
             isClosed ||= op.value.wanted.includes(DENIED);
         },
-        verdict: () => ({ ...checking.verdict(), ...(!isClosed && { promises: [] }) }),
+        evaluate: () => ({ ...checking.evaluate(), ...(!isClosed && { promises: [] }) }),
       };
     },
   };

@@ -40,7 +40,7 @@ export const ledgerRandom = defineScenario({
   claims: { ledger: true },
   settings: LEDGER_SETTINGS,
   steps(context) {
-    const { random, layout, supports } = context;
+    const { random, layout, findUnsupportedReason: supports } = context;
     const { witnesses, processes } = layoutOf(layout.nodes);
     const { sites, processes: stops } = singleFailures(context);
     const steps = drawRandomSteps(context, LATTICE_FAULTS, ['p2p', 'http']);

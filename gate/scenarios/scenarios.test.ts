@@ -21,11 +21,11 @@ function scheduleOf(
   const scenario = name === 'rolling-upgrade' ? rollingUpgrade('old:1') : SCENARIOS.get(name);
   const { supports = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
   const schedule = scenario?.schedule({
-    layout: LATTICE_SCHEMA.layout(nodes.length),
+    layout: LATTICE_SCHEMA.createLayout(nodes.length),
     seed,
     rounds,
     durationMs,
-    supports,
+    findUnsupportedReason: supports,
   });
   if (schedule === undefined) throw new Error(`there is no ${name}`);
   return schedule;

@@ -22,7 +22,7 @@ import { MODEL_CHECKERS } from './model/checkers.ts';
 export const storeWorkload: TargetWorkload = {
   name: 'store',
   claims: { [noFailedWrites.name]: Claim },
-  checkers: (claims) => [
+  createCheckers: (claims) => [
     ...MODEL_CHECKERS,
     convergence,
     honestRoot,
@@ -45,9 +45,9 @@ export const storeWorkload: TargetWorkload = {
   findMark: (op) => (OBSERVED.rootsMet.is(op) ? 'equal roots' : null),
   visibility: {
     budgetMs: BUDGETS_MS.gossip,
-    keyWrittenBy: (call) =>
+    findWrittenKey: (call) =>
       STORE.write.is(call) && call.input.key.startsWith(FACT_PREFIX) ? call.input.key : null,
-    keySeenIn: (op) => (OBSERVED.seen.is(op) ? op.value : null),
+    findSeenKey: (op) => (OBSERVED.seen.is(op) ? op.value : null),
   },
   open(lab, schedule) {
     const context = contextOf(lab, schedule);

@@ -25,10 +25,10 @@ it('keeps each name with its identity, although all slots are free', async () =>
 it('reports an exit that the restart policy undoes, and no kill', async () => {
   const deaths: Death[] = [];
   await withCluster(
-    { nodes: 2, died: (death) => deaths.push(death) },
+    { nodes: 2, onDeath: (death) => deaths.push(death) },
     async ({ nodes: [killed, crashed] }) => {
       await killed?.kill();
-      await crashed?.inside('kill -KILL -1');
+      await crashed?.runInside('kill -KILL -1');
       const isBack = async (): Promise<true | null> =>
         (deaths.length > 0 && crashed?.state === 'running') || null;
       expect(await poll(isBack, { everyMs: 50, budgetMs: 30_000 })).toBe(true);

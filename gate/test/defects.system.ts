@@ -82,7 +82,7 @@ function withMissingFaults(target: Target): Target {
   const inject: Fault['inject'] = async () => ({ beganAt: Date.now(), completeAt: Date.now() });
   const faults = target.faults.map((kind): FaultKind => ({
     ...kind,
-    make: (spec, cluster) => ({ ...kind.make(spec, cluster), inject }),
+    create: (spec, cluster) => ({ ...kind.create(spec, cluster), inject }),
   }));
   return { ...target, faults };
 }

@@ -85,6 +85,6 @@ async function verdictsOf(
     await server.close();
   }
   pass.open.forEach(record);
-  const results = checkers.verdicts();
+  const results = checkers.evaluate();
   return Object.fromEntries(results.map((one) => [one.checker, `${one.verdict} ${one.promises?.join()}`]));
 }

@@ -35,7 +35,7 @@ it(
 
     // Only node5 still has the payment, and node5 is down.
     await Promise.all([north.kill(), getNode(1).kill(), getNode(5).kill()]);
-    await getNode(1).onState?.('rm store/data.mdb');
+    await getNode(1).runInStateDirectory?.('rm store/data.mdb');
     await Promise.all([getNode(2).start(), getNode(1).start()]);
     await north.start();
     await waitUntil(async () => /"serving"|lost their votes/.test(await north.ask('/health')));
@@ -58,7 +58,7 @@ it(
   async () => {
     await ledger.close();
     await getNode(2).kill();
-    await getNode(2).onState?.('rm store/data.mdb');
+    await getNode(2).runInStateDirectory?.('rm store/data.mdb');
     await getNode(2).start();
     ledger = await Ledger.start({ cluster, issued: { ana: 1_000, bia: 1_000 } });
     expect(await pay(ledger.processes[0] as LedgerProcess, 'ana', 1)).toBe('settled');

@@ -325,7 +325,7 @@ it(
 it(
   'replaces a key, and a witness that has lost its disk',
   async () => {
-    const wipe = cluster.fault({ kind: 'wipe', nodes: ['node3'] });
+    const wipe = cluster.createFault({ kind: 'wipe', nodes: ['node3'] });
     await wipe.inject({ probes: false });
     await wipe.lift();
     await cluster.nodes[3]?.kill();

@@ -28,9 +28,9 @@ const CAPABILITIES = [
   ['`crash`', 'yes', 'yes', 'no', 'no'],
   ['`disk`', 'ext4 on a loop device', 'the same', 'no', 'only `power-loss`'],
   ['`changeState`', 'yes', 'yes', 'yes', 'yes'],
-  ['`onState`', 'yes', 'yes', 'yes', 'no'],
+  ['`runInStateDirectory`', 'yes', 'yes', 'yes', 'no'],
   ['`clock`', 'libfaketime, without drift', 'libfaketime', 'no', 'without drift'],
-  ['`hog`, `startElsewhere`', 'yes', 'yes', 'yes', 'no'],
+  ['`startCpuHogs`, `startElsewhere`', 'yes', 'yes', 'yes', 'no'],
 ];
 
 export function faultsPage(): string {

@@ -61,15 +61,15 @@ async function findUnsupportedScenarios(entry: GateEntry, backend: LabBackend): 
   try {
     const clusterWithFaults = Object.assign(cluster, createInjector(LATTICE.faults, cluster));
     const lab = { ...standaloneLab(clusterWithFaults), time: cluster.time ?? MACHINE_TIME };
-    const schedule = scheduleOf(options, lab.faults.supports);
+    const schedule = scheduleOf(options, lab.faults.findUnsupportedReason);
     clients = LATTICE.workloads.flatMap((workload) => workload.open(lab, schedule) ?? []);
     const nemesis = new Nemesis(lab, clients);
     if (schedule.chapters === undefined)
-      return nemesis.whyNot(schedule.steps) === null ? [] : [scenario.name];
+      return nemesis.findUnsupportedReason(schedule.steps) === null ? [] : [scenario.name];
 
     const unsupported = schedule.chapters.filter(({ name, skipped }) => {
       const steps = schedule.steps.filter((step) => step.chapter === name);
-      return skipped !== undefined || nemesis.whyNot(steps) !== null;
+      return skipped !== undefined || nemesis.findUnsupportedReason(steps) !== null;
     });
     return unsupported.map(({ name }) => name);
   } finally {
@@ -88,8 +88,8 @@ async function openCluster(backend: LabBackend, schedule: Schedule, nodes: numbe
     secrets: new Secrets(),
     signal: AbortSignal.timeout(TIMEOUT_MS),
     progress: () => undefined,
-    died: () => undefined,
-    cleanedUp: () => undefined,
+    onDeath: () => undefined,
+    onCleanUp: () => undefined,
     keepLogs: () => Promise.resolve(),
   });
   return cluster;

@@ -14,11 +14,11 @@ import { getTrialKey, SweepVariants } from '../../chaos/sweep/trials.ts';
 import { State } from '../../chaos/sweep/sweep.ts';
 import { fixture, frozen } from './fixtures.ts';
 
-const OPTIONS = { seed: 7, rounds: 1, durationMs: null, supports: () => null };
+const OPTIONS = { seed: 7, rounds: 1, durationMs: null, findUnsupportedReason: () => null };
 
 it('makes the schedule of 2.0 from a scenario with every verb', () => {
   const scenario = readOwnScenario(fixture('scenario.yml', '2.0'));
-  const schedule = scenario.schedule({ ...OPTIONS, layout: LATTICE_SCHEMA.layout(5) });
+  const schedule = scenario.schedule({ ...OPTIONS, layout: LATTICE_SCHEMA.createLayout(5) });
   const order = frozen<RunPlan>('schedule.json', '2.0');
   expect(scenario).toMatchObject({ name: order.scenario, says: order.says, seed: order.seed });
   expect(schedule).toMatchObject(order.schedule);
@@ -50,7 +50,7 @@ it('makes the gate of 1.0 from the upgraded target and its scenario', async () =
   const gate = readGate(target).map(({ scenario, nodes = null, breaks }) => ({
     name: scenario.name,
     breaks,
-    ...scenario.schedule({ ...OPTIONS, layout: schemaOf(target).layout(nodes) }),
+    ...scenario.schedule({ ...OPTIONS, layout: schemaOf(target).createLayout(nodes) }),
   }));
   expect(gate).toMatchObject(frozen('experiment.json'));
 });

@@ -95,7 +95,7 @@ it('comes back by its restart policy after kill -9 of all', async () => {
       },
     })
     .start();
-  await lab.play([{ crash: 'all' }]);
+  await lab.run([{ crash: 'all' }]);
   await expect(lab).toPass();
   await expectWhole();
 });

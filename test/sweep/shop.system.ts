@@ -72,5 +72,5 @@ it('throws its finding in a test', async () => {
     test('holds', () => shop.sweep({ only: ['message'], failFast: true, repeats: 1 }), 600_000);`,
   );
   const { stderr } = await project.start('jest sweep.test', { BUG: 'double' }).ended;
-  expect(stderr).toMatch(/no-duplicates fails 1 of 1 times.*steps: await lab.play\(.*lose: 'answer'/s);
+  expect(stderr).toMatch(/no-duplicates fails 1 of 1 times.*steps: await lab.run\(.*lose: 'response'/s);
 });

@@ -49,18 +49,18 @@ export function getClockEnvironment(name: string): Readonly<Record<string, strin
 const ERROR_MS = 100;
 const SAMPLES = 3;
 
-interface Clocked {
+interface ClockedNode {
   readonly name: string;
   /** when its process was created, ms since the epoch */
   readonly launchedAt: number;
-  inside(script: string): Promise<string>;
+  runInside(script: string): Promise<string>;
 }
 
 /**
  * The capability `clock` of a container that has `getClockEnvironment`.
  * @param timeOf asks the node for its time, ms since the epoch; null: it does not answer
  */
-export function createFakedClock(node: Clocked, timeOf: () => Promise<number | null>): NodeClock {
+export function createFakedClock(node: ClockedNode, timeOf: () => Promise<number | null>): NodeClock {
   return {
     errorMs: ERROR_MS,
     lagMs: CLOCK_READ_EVERY_MS,
@@ -70,7 +70,7 @@ export function createFakedClock(node: Clocked, timeOf: () => Promise<number | n
         `${CLOCKS_DIRECTORY}/${node.name}`,
         faketime(jumpMs, drift, Date.now() - node.launchedAt),
       ];
-      await node.inside(`echo '${text}' > ${file}.draft && mv ${file}.draft ${file}`);
+      await node.runInside(`echo '${text}' > ${file}.draft && mv ${file}.draft ${file}`);
     },
     offsetMs: () => offsetOf(timeOf),
   };

@@ -109,13 +109,15 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   }
 
   get network(): Network {
-    const hooks = this.networkHooks();
-    const whyNot: NetworkHooks['whyNot'] = (spec) =>
-      (spec['how'] === 'reset' ? this.features.missing.reset : null) ?? hooks.whyNot?.(spec) ?? null;
-    return networkOf(this.rules, { ...hooks, whyNot });
+    const hooks = this.createNetworkHooks();
+    const findUnsupportedReason: NetworkHooks['findUnsupportedReason'] = (spec) =>
+      (spec['how'] === 'reset' ? this.features.missing.reset : null) ??
+      hooks.findUnsupportedReason?.(spec) ??
+      null;
+    return networkOf(this.rules, { ...hooks, findUnsupportedReason });
   }
 
-  lacks(capability: Capability, _names?: readonly string[]): string | null {
+  explainMissingCapability(capability: Capability, _names?: readonly string[]): string | null {
     return capability === 'disk' ? this.disks.lack : (this.features.missing[capability] ?? null);
   }
 
@@ -138,7 +140,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   /** @param replicas in the order of their numbers. @returns those that are nodes */
   protected abstract createNodes(replicas: readonly Replica[]): Node[];
 
-  protected networkHooks(): NetworkHooks {
+  protected createNetworkHooks(): NetworkHooks {
     return {};
   }
 
@@ -146,7 +148,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
   protected async up(options: UpOptions): Promise<void> {
     const { scale = {}, builds = false, first, waitFor, signal } = options;
     const hasRyuk = await registerWithRyuk(this.engine, this.runId);
-    this.#reaper = Reaper.over('containers', this.runId);
+    this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
     // Tunnels replace ports that are not local. If the engine reported such a port late, testcontainers would give up.
     const override = writeComposeFile(options.override, { publishesTcp: this.#features.hasLocalPorts });
@@ -194,7 +196,7 @@ export abstract class ComposeCluster<Node extends ContainerNode = ContainerNode>
    * @param containers their ids, by service; default: those of the project. @throws BadFileError
    */
   protected async adopt(containers?: Readonly<Record<string, readonly string[]>>): Promise<void> {
-    this.#reaper = Reaper.over('containers', this.runId);
+    this.#reaper = Reaper.start('containers', this.runId);
     this.#features = await detectEngineFeatures(this.engine, this.runId);
     if (containers === undefined) await this.#find({ hasUnlisted: false });
     else {

@@ -52,7 +52,7 @@ export class Disks {
     }
   }
 
-  under(volume: string | null): Disk | null {
+  findByVolume(volume: string | null): Disk | null {
     return this.#byVolume.get(volume ?? '') ?? null;
   }
 

@@ -59,7 +59,7 @@ describe('an engine that is not to be reached', () => {
       const server = createServer((_request, response) => response.writeHead(status).end());
       const address = await listening(server);
       const trouble = await at(address).finally(() => server.close());
-      return trouble === null ? undefined : `${trouble.what}: ${trouble.wayOut}`;
+      return trouble === null ? undefined : `${trouble.what}: ${trouble.remedy}`;
     };
     expect(await asked(200)).toContain('is not a Docker engine (200)');
     expect(await asked(400)).toContain('wants TLS: set DOCKER_TLS_VERIFY=1');
@@ -83,9 +83,9 @@ describe('an engine that is not to be reached', () => {
     const said = execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
       timeout: 20_000,
     });
-    const { what, wayOut } = JSON.parse(said.toString()) as EngineTrouble;
+    const { what, remedy } = JSON.parse(said.toString()) as EngineTrouble;
     expect(what).toMatch(/user \d+ may not use .*docker\.sock/);
-    expect(wayOut).toMatch(/usermod -aG \w+ \$USER/);
+    expect(remedy).toMatch(/usermod -aG \w+ \$USER/);
   });
 });
 
@@ -97,9 +97,9 @@ it('finds no fault with an engine that answers, or with an address that is not s
 });
 
 it('has a way out where DOCKER_HOST says nothing', async () => {
-  const { what, wayOut } = await troubleHere({});
+  const { what, remedy } = await troubleHere({});
   expect(what).toMatch(/^no Docker engine: /);
-  expect(wayOut).toMatch(/start (Docker|it)/);
+  expect(remedy).toMatch(/start (Docker|it)/);
 });
 
 async function listening(server: Server): Promise<string> {

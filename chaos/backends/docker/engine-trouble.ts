@@ -11,7 +11,7 @@ import path from 'node:path';
 
 export interface EngineTrouble {
   readonly what: string;
-  readonly wayOut: string;
+  readonly remedy: string;
 }
 
 type Env = Readonly<Record<string, string | undefined>>;
@@ -39,10 +39,10 @@ export async function troubleWithDockerHost(
   if (trouble === null) return null;
   if (context === 'default') {
     const what = `no Docker engine at ${place.shown}: ${trouble.what}`;
-    return { what, wayOut: trouble.wayOut ?? INSTALL };
+    return { what, remedy: trouble.remedy ?? INSTALL };
   }
-  const wayOut = context ? OTHER_CONTEXT : (trouble.wayOut ?? UNSET);
-  return { what: `${origin} is ${place.shown}: ${trouble.what}`, wayOut };
+  const remedy = context ? OTHER_CONTEXT : (trouble.remedy ?? UNSET);
+  return { what: `${origin} is ${place.shown}: ${trouble.what}`, remedy };
 }
 
 /** Explains why no engine was found when `DOCKER_HOST` is unset. */
@@ -51,13 +51,13 @@ export async function troubleHere(env: Env): Promise<EngineTrouble> {
   const socketPath = sockets.find((socket) => existsSync(socket));
   if (socketPath === undefined) {
     const what = `no Docker engine: there is no socket at ${sockets[0] ?? 'the usual places'}`;
-    return { what, wayOut: INSTALL };
+    return { what, remedy: INSTALL };
   }
   const trouble = await troubleAt({ socketPath }, socketPath, env);
   const unusable = `the one at ${socketPath} answers, but testcontainers cannot use it`;
   return {
     what: `no Docker engine: ${trouble?.what ?? `${unusable} (DEBUG=testcontainers* says why)`}`,
-    wayOut: trouble?.wayOut ?? 'start it (systemctl start docker)',
+    remedy: trouble?.remedy ?? 'start it (systemctl start docker)',
   };
 }
 
@@ -71,28 +71,28 @@ function parseAddress(
   const url = URL.parse(address);
   const shown = address.includes('@') ? 'an address with a user' : JSON.stringify(address.slice(0, 200));
   if (url === null || !/^\w+:\/\//.test(address))
-    return { what: `${origin} is ${shown}, which is not an address ${EXAMPLES}`, wayOut: UNSET };
+    return { what: `${origin} is ${shown}, which is not an address ${EXAMPLES}`, remedy: UNSET };
   switch (url.protocol) {
     case 'unix:':
     case 'npipe:':
       if (url.pathname.length < 2)
-        return { what: `${origin} is ${shown}, which names no socket`, wayOut: UNSET };
+        return { what: `${origin} is ${shown}, which names no socket`, remedy: UNSET };
       // Testcontainers would look for the encoded path.
       if (!address.endsWith(url.pathname) && url.pathname.includes('%'))
         return {
           what: `${origin} is ${shown}, and the lab cannot use a path with blanks or special characters`,
-          wayOut: 'link that socket to a plain path, and name the link in DOCKER_HOST',
+          remedy: 'link that socket to a plain path, and name the link in DOCKER_HOST',
         };
       return { options: { socketPath: url.pathname }, shown };
     case 'tcp:':
     case 'http:':
     case 'https:':
-      if (url.hostname === '') return { what: `${origin} is ${shown}, which names no host`, wayOut: UNSET };
+      if (url.hostname === '') return { what: `${origin} is ${shown}, which names no host`, remedy: UNSET };
       return { options: { host: url.hostname.replace(/^\[|\]$/g, ''), port: url.port || 2375 }, shown };
     default:
       return {
         what: `${origin} is ${shown}, and the lab cannot reach an engine by ${url.protocol}//`,
-        wayOut: `use an address ${EXAMPLES}`,
+        remedy: `use an address ${EXAMPLES}`,
       };
   }
 }
@@ -102,7 +102,7 @@ async function troubleAt(
   place: Place,
   shown: string,
   env: Env,
-): Promise<{ readonly what: string; readonly wayOut?: string } | null> {
+): Promise<{ readonly what: string; readonly remedy?: string } | null> {
   const answer = await ping(place);
   if (answer === 'OK') return null;
   const { socketPath, host, port } = place;
@@ -113,12 +113,12 @@ async function troubleAt(
     case 'EPERM':
       return {
         what: `user ${process.getuid?.() ?? ''} may not use ${socketPath ?? shown}`,
-        wayOut: `join the group that owns it (sudo usermod -aG ${groupOf(socketPath)} $USER, then log in anew)`,
+        remedy: `join the group that owns it (sudo usermod -aG ${groupOf(socketPath)} $USER, then log in anew)`,
       };
     case 'ECONNREFUSED':
       if (socketPath === undefined) return { what: `nobody listens at ${host}:${port}` };
       if (!isSocket(socketPath)) return { what: `${socketPath} is not a socket` };
-      return { what: `nobody listens at ${socketPath}`, wayOut: 'start the engine (systemctl start docker)' };
+      return { what: `nobody listens at ${socketPath}`, remedy: 'start the engine (systemctl start docker)' };
     case 'ENOTFOUND':
     case 'EAI_AGAIN':
       return { what: `the name ${host} does not resolve` };
@@ -130,7 +130,7 @@ async function troubleAt(
       if (answer === '400')
         return {
           what: 'the server there wants TLS',
-          wayOut: 'set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH',
+          remedy: 'set DOCKER_TLS_VERIFY=1 and DOCKER_CERT_PATH',
         };
       return { what: `the server there is not a Docker engine (${answer})` };
   }

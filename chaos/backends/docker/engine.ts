@@ -89,8 +89,8 @@ function isSameAddress(first: string, second: string): boolean {
   return getPlace(first) === getPlace(second);
 }
 
-function unavailable({ what, wayOut }: EngineTrouble): BackendUnavailableError {
-  return new BackendUnavailableError(what, wayOut);
+function unavailable({ what, remedy }: EngineTrouble): BackendUnavailableError {
+  return new BackendUnavailableError(what, remedy);
 }
 
 /** @returns a text such as `Docker 26.1.5, kernel 6.12.0` */

@@ -1,9 +1,9 @@
 import { poll } from '../../core/util/poll.ts';
 import { FaultError } from '../../core/fault.ts';
 import { NetworkRules } from './network-rules.ts';
-import type { Demand, RuledNode } from './network-rules.ts';
+import type { RuleRequirement, RuledNode } from './network-rules.ts';
 import { renderRemoval } from './nft.ts';
-import type { Listing } from './nft.ts';
+import type { NftTableListing } from './nft.ts';
 import type { Sidecar } from './sidecar.ts';
 
 const GONE = 'the side container has gone';
@@ -16,7 +16,7 @@ class FakeNode implements RuledNode {
   readonly ports = { p2p: 9_000, http: 8_000 };
   state = 'running';
   /** what it has of the table; a new one counts from zero */
-  listing: Listing | null = null;
+  listing: NftTableListing | null = null;
   /** what was loaded */
   readonly taken: string[] = [];
   /** whom it dialled */
@@ -34,14 +34,14 @@ class FakeNode implements RuledNode {
       if (this.state === 'stopped') throw new FaultError(GONE);
       return value;
     };
-    const sidecar: Pick<Sidecar, 'load' | 'unload' | 'table' | 'probe'> = {
+    const sidecar: Pick<Sidecar, 'load' | 'unload' | 'readTable' | 'probe'> = {
       load: async (ruleset) => {
         await answer(null);
         this.taken.push(ruleset);
         this.listing = null;
       },
       unload: (table) => sidecar.load(renderRemoval(table)).then(() => 1_000),
-      table: () => answer(this.listing),
+      readTable: () => answer(this.listing),
       probe: async (targets) => {
         this.asked.push(...targets.map(({ host, port }) => `${host}:${port}`));
         return answer(targets.map(() => 'silent' as const));
@@ -62,12 +62,12 @@ class FakeNode implements RuledNode {
 }
 
 /** Everybody drops what comes from the first node. */
-const demand: Demand = {
-  blockOf: ({ name }, [first]) =>
+const demand: RuleRequirement = {
+  findBlock: ({ name }, [first]) =>
     first === undefined || first.name === name
       ? null
       : { kind: 'pairs', how: 'drop', pairs: [{ peer: first.address, port: 9_000 }] },
-  reachOf: () => null,
+  findExpectedReach: () => null,
 };
 
 function cluster(renewEveryMs?: number) {
@@ -156,7 +156,7 @@ describe('rules whose node ends while they are asked about', () => {
     });
     rules.close();
     expect(renewed).toBe(true);
-    expect(rules.historyOf(demand)).toEqual([]);
+    expect(rules.getPastChecks(demand)).toEqual([]);
   });
 });
 

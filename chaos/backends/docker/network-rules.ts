@@ -12,7 +12,7 @@ import type { ProbeReach } from '../matrix.ts';
 import { isTcp, numberOf } from '../../core/util/port.ts';
 import type { Port } from '../../core/util/port.ts';
 import { masksOf, renderRenewal, renderTable, TABLE_PREFIX } from './nft.ts';
-import type { Block, Listing } from './nft.ts';
+import type { Block, NftTableListing } from './nft.ts';
 import { Serial } from '../../core/util/serial.ts';
 import type { Sidecar } from './sidecar.ts';
 
@@ -56,11 +56,11 @@ export function portsAt(node: RuledNode): readonly (readonly [role: string, port
   return [node, ...(node.sharers ?? [])].flatMap(({ ports }) => Object.entries(ports));
 }
 
-export interface Demand {
+export interface RuleRequirement {
   /** the rules that the node's namespace needs now; null: none */
-  blockOf(node: RuledNode, running: readonly RuledNode[]): Block | null;
+  findBlock(node: RuledNode, running: readonly RuledNode[]): Block | null;
   /** the probe results that this fault allows for the pair; null: it does not affect the pair */
-  reachOf(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] | null;
+  findExpectedReach(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] | null;
   /** whether it stops packets between the two, which other faults then do not see */
   cuts?(a: RuledNode, b: RuledNode): boolean;
 }
@@ -71,7 +71,7 @@ const RENEW_EVERY_MS = 15_000;
 
 export class NetworkRules {
   readonly #nodes: () => readonly RuledNode[];
-  readonly #active = new Map<Demand, Enforced>();
+  readonly #active = new Map<RuleRequirement, Enforced>();
   /** pending calls of `reassert` and `keepProof` */
   readonly #pending = new Set<Promise<void>>();
   #timer: NodeJS.Timeout | null = null;
@@ -103,7 +103,7 @@ export class NetworkRules {
   }
 
   /** @param mayBeEmpty no node need have rules now. @throws FaultError */
-  async enforce(demand: Demand, mayBeEmpty = false): Promise<InjectionTimes> {
+  async enforce(demand: RuleRequirement, mayBeEmpty = false): Promise<InjectionTimes> {
     this.#count += 1;
     const enforced = new Enforced(`${TABLE_PREFIX}_${this.#count}`);
     for (const [other, { overlapping }] of this.#active) {
@@ -123,7 +123,7 @@ export class NetworkRules {
    * Removes the fault's rules, and checks that they are gone.
    * @returns when the last rule was removed, which is when recovery can begin. Throws FaultError.
    */
-  async withdraw(demand: Demand): Promise<number> {
+  async withdraw(demand: RuleRequirement): Promise<number> {
     const enforced = this.#active.get(demand);
     if (enforced === undefined) return Date.now();
     return enforced.serial.run(async () => {
@@ -158,7 +158,7 @@ export class NetworkRules {
    * The fault's rules and total counts, by node; for a node that has ended, as they were at its end. Waits for
    * restarted nodes to get their rules first.
    */
-  async read(demand: Demand): Promise<readonly Standing[]> {
+  async read(demand: RuleRequirement): Promise<readonly NodeRuleState[]> {
     const enforced = this.#active.get(demand);
     if (enforced === undefined) return [];
     for (;;) {
@@ -170,12 +170,12 @@ export class NetworkRules {
     }
   }
 
-  async #look(demand: Demand, enforced: Enforced): Promise<readonly Standing[]> {
+  async #look(demand: RuleRequirement, enforced: Enforced): Promise<readonly NodeRuleState[]> {
     return enforced.serial.run(async () => {
       const { running } = this;
       const standings = await Promise.all(
         running.map(async (node) => {
-          const block = demand.blockOf(node, running);
+          const block = demand.findBlock(node, running);
           if (block === null && !enforced.rendered.has(node.name)) return null;
           return within(node, (sidecar) => enforced.read(node, sidecar, block));
         }),
@@ -189,12 +189,12 @@ export class NetworkRules {
   }
 
   /** Whether another fault has cut the two apart at some time while this one was in force. */
-  wasCutByAnother(demand: Demand, a: RuledNode, b: RuledNode): boolean {
+  wasCutByAnother(demand: RuleRequirement, a: RuledNode, b: RuledNode): boolean {
     return this.#active.get(demand)?.overlapping.some((other) => other.cuts?.(a, b) === true) ?? false;
   }
 
   /** Events while the fault was in force: expired leases and restarted nodes. */
-  historyOf(demand: Demand): readonly EvidenceCheck[] {
+  getPastChecks(demand: RuleRequirement): readonly EvidenceCheck[] {
     return this.#active.get(demand)?.history ?? [];
   }
 
@@ -235,7 +235,7 @@ export class NetworkRules {
         await Promise.all(
           old.map(({ node }) =>
             within(node, async (sidecar) =>
-              enforced.note(node.name, sidecar, await sidecar.table(enforced.table)),
+              enforced.note(node.name, sidecar, await sidecar.readTable(enforced.table)),
             ),
           ),
         );
@@ -252,7 +252,7 @@ export class NetworkRules {
    * Every node probes every other on all TCP ports. The results must match what the active faults allow together.
    * @returns null if there is nothing to probe, as when all nodes but one are down
    */
-  async matrix(): Promise<EvidenceCheck | null> {
+  async checkProbeMatrix(): Promise<EvidenceCheck | null> {
     let cells: readonly Cell[] = [];
     const check = await checkProbeMatrix(
       async () => (cells = await this.#cells()),
@@ -312,7 +312,7 @@ export class NetworkRules {
 
   #wanted(from: RuledNode, to: RuledNode, port: number): readonly ProbeReach[] {
     const touched = [...this.#active.keys()].flatMap((demand) => {
-      const reach = demand.reachOf(from, to, port);
+      const reach = demand.findExpectedReach(from, to, port);
       return reach === null ? [] : [reach];
     });
     // A fault that closes the path overrides one that leaves it open. If several close it, any of them may act first.
@@ -327,10 +327,10 @@ export class NetworkRules {
     ];
   }
 
-  #blocks(demand: Demand): readonly { readonly node: RuledNode; readonly block: Block }[] {
+  #blocks(demand: RuleRequirement): readonly { readonly node: RuledNode; readonly block: Block }[] {
     const { running } = this;
     return running.flatMap((node) => {
-      const block = demand.blockOf(node, running);
+      const block = demand.findBlock(node, running);
       return block === null ? [] : [{ node, block }];
     });
   }
@@ -434,19 +434,19 @@ export async function within<T>(node: RuledNode, work: (sidecar: Sidecar) => Pro
   }
 }
 
-export interface Standing {
+export interface NodeRuleState {
   readonly node: RuledNode;
   /** as it would be rendered for the nodes that run now; null: none is needed now */
   readonly block: Block | null;
   /** as it was last loaded, so it may name nodes that have stopped since; null: never loaded */
   readonly rendered: Block | null;
   /** null: the table is not there */
-  readonly listing: Listing | null;
-  readonly stopped: Stopped;
+  readonly listing: NftTableListing | null;
+  readonly stopped: BlockedTraffic;
 }
 
 /** The traffic that a node's rules have blocked in total, across reloads of the table. */
-interface Stopped {
+interface BlockedTraffic {
   /** packets, by the name of the sender */
   readonly from: ReadonlyMap<string, number>;
   /** packets per counting rule, in order; for a loss: seen, then dropped */
@@ -463,28 +463,28 @@ class Enforced {
   /** by node: the owner of each address when its table was loaded; restarted nodes may swap addresses */
   readonly namesOf = new Map<string, ReadonlyMap<string, string>>();
   /** by node, its standing when it last ended */
-  readonly ended = new Map<string, Standing>();
+  readonly ended = new Map<string, NodeRuleState>();
   /** the other faults that were in force at the same time */
-  readonly overlapping: Demand[] = [];
+  readonly overlapping: RuleRequirement[] = [];
   readonly serial = new Serial();
   readonly history: EvidenceCheck[] = [];
   /** by node: the counts of earlier tables, and of the current one */
-  readonly #past = new Map<string, Stopped>();
-  readonly #present = new Map<string, Stopped & { readonly sidecar: Sidecar }>();
+  readonly #past = new Map<string, BlockedTraffic>();
+  readonly #present = new Map<string, BlockedTraffic & { readonly sidecar: Sidecar }>();
 
   constructor(table: string) {
     this.table = table;
   }
 
-  async read(node: RuledNode, sidecar: Sidecar, block: Block | null): Promise<Standing> {
+  async read(node: RuledNode, sidecar: Sidecar, block: Block | null): Promise<NodeRuleState> {
     const { name } = node;
-    const listing = await sidecar.table(this.table);
+    const listing = await sidecar.readTable(this.table);
     this.note(name, sidecar, listing);
     const rendered = this.rendered.get(name) ?? null;
     return { node, block, rendered, listing, stopped: this.stopped(name) };
   }
 
-  note(name: string, sidecar: Sidecar, listing: Listing | null): void {
+  note(name: string, sidecar: Sidecar, listing: NftTableListing | null): void {
     const last = this.#present.get(name);
     const now = stoppedOf(listing, this.namesOf.get(name) ?? new Map<string, string>());
     // A lower count or a new namespace means that the counters were reset.
@@ -499,14 +499,14 @@ class Enforced {
     this.#present.delete(name);
   }
 
-  stopped(name: string): Stopped {
+  stopped(name: string): BlockedTraffic {
     return sum(this.#past.get(name) ?? NOTHING, this.#present.get(name) ?? NOTHING);
   }
 }
 
-const NOTHING: Stopped = { from: new Map(), rules: [], packets: 0, bytes: 0 };
+const NOTHING: BlockedTraffic = { from: new Map(), rules: [], packets: 0, bytes: 0 };
 
-function stoppedOf(listing: Listing | null, names: ReadonlyMap<string, string>): Stopped {
+function stoppedOf(listing: NftTableListing | null, names: ReadonlyMap<string, string>): BlockedTraffic {
   if (listing === null) return NOTHING;
   const from = new Map<string, number>();
   for (const { peer, packets } of listing.pairs) {
@@ -524,7 +524,7 @@ function stoppedOf(listing: Listing | null, names: ReadonlyMap<string, string>):
   };
 }
 
-function sum(a: Stopped, b: Stopped): Stopped {
+function sum(a: BlockedTraffic, b: BlockedTraffic): BlockedTraffic {
   const names = new Set([...a.from.keys(), ...b.from.keys()]);
   const longer = a.rules.length > b.rules.length ? a.rules : b.rules;
   return {

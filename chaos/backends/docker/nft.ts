@@ -51,18 +51,18 @@ export function masksOf({ gateways }: ProxyBlock): Readonly<Record<string, strin
   );
 }
 
-interface Counted {
+interface TrafficCounter {
   readonly packets: number;
   readonly bytes: number;
 }
 
 /** A table as the kernel has it. */
-export interface Listing {
+export interface NftTableListing {
   /** until the rules let everything pass; 0: the lease has expired */
   readonly leaseSeconds: number;
-  readonly pairs: readonly (Pair & Counted)[];
+  readonly pairs: readonly (Pair & TrafficCounter)[];
   /** per chain the counters of its rules, in order; null for a rule that counts nothing itself */
-  readonly chains: ReadonlyMap<string, readonly (Counted | null)[]>;
+  readonly chains: ReadonlyMap<string, readonly (TrafficCounter | null)[]>;
 }
 
 /** The address of a container's resolver depends on the engine, so its responses are recognised by this port. */
@@ -272,14 +272,14 @@ interface ListedObject {
 }
 
 /** Reads `nft -j list table` back. Throws SyntaxError when it is not such a listing. */
-export function parseTable(json: string): Listing {
+export function parseTable(json: string): NftTableListing {
   const listing = JSON.parse(json) as { readonly nftables?: readonly ListedObject[] };
   if (!Array.isArray(listing.nftables)) throw new SyntaxError('no nftables listing');
   const objects: readonly ListedObject[] = listing.nftables;
   const elementsOf = (name: string): readonly ListedElement[] =>
     objects.flatMap(({ set }) => (set?.name === name ? (set.elem ?? []) : []));
   const expiries = elementsOf('lease').map(({ elem }) => elem?.expires ?? 0);
-  const chains = new Map<string, (Counted | null)[]>();
+  const chains = new Map<string, (TrafficCounter | null)[]>();
   for (const { rule } of objects) {
     if (rule?.chain === undefined) continue;
     const counter = rule.expr?.find((part) => part.counter !== undefined)?.counter;
@@ -313,6 +313,6 @@ function countedOf({
 }: {
   readonly packets?: number;
   readonly bytes?: number;
-}): Counted {
+}): TrafficCounter {
   return { packets, bytes };
 }

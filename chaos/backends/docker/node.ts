@@ -207,12 +207,16 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return { state: isFrozen ? 'frozen' : 'running', life: State.StartedAt };
   }
 
-  async ask(_limitMs: number): Promise<PortReaction | null> {
+  async probe(_limitMs: number): Promise<PortReaction | null> {
     return null;
   }
 
   /** The volume that holds its state, where that is mounted, and the state's path in it. @throws FaultError */
-  async stateVolume(): Promise<{ readonly volume: string; readonly at: string; readonly subpath: string }> {
+  async findStateVolume(): Promise<{
+    readonly volume: string;
+    readonly at: string;
+    readonly subpath: string;
+  }> {
     const [{ Mounts, HostConfig }, path] = [await this.inspect(), this.stateDirectory];
     if (path === null) throw new FaultError(`the target names no disk for ${this.name}`);
     const mount = Mounts.filter(({ Destination }) => `${path}/`.startsWith(`${Destination}/`)).toSorted(
@@ -226,8 +230,8 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Runs a bash script in its state directory, as root of another container. @throws FaultError */
-  async onState(script: string): Promise<string> {
-    const { volume, subpath } = await this.stateVolume();
+  async runInStateDirectory(script: string): Promise<string> {
+    const { volume, subpath } = await this.findStateVolume();
     const { code, output } = await runOnce(this.modules.engine, {
       runId: this.modules.runId,
       image: FAULTS_IMAGE,
@@ -250,7 +254,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return executing.finally(() => (this.#commands -= 1));
   }
 
-  inside(script: string): Promise<string> {
+  runInside(script: string): Promise<string> {
     return executeIn(this.#container, ['sh', '-c', script]);
   }
 
@@ -333,7 +337,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
     return this.#serial.run(async () => {
       const at = Date.now();
       if (this.#state !== 'running') return at;
-      await (how === 'cgroup' ? pauseContainer(this.#container) : this.inside('kill -STOP -1'));
+      await (how === 'cgroup' ? pauseContainer(this.#container) : this.runInside('kill -STOP -1'));
       [this.#state, this.#frozenBy] = ['frozen', how];
       return at;
     });
@@ -372,21 +376,21 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** Runs the hogs in the node's own container, so that they compete for its CPU share. */
-  async hog(count: number): Promise<CpuHogs> {
+  async startCpuHogs(count: number): Promise<CpuHogs> {
     const spin = `timeout ${HOG_SECONDS_MAX} sh -c 'while :; do :; done' >/dev/null 2>&1 & echo $!`;
-    const started = await this.inside(`for i in $(seq ${count}); do ${spin}; done`);
+    const started = await this.runInside(`for i in $(seq ${count}); do ${spin}; done`);
     const pids = started.split(/\s+/).filter((pid) => /^\d+$/.test(pid));
     // The loop is a child of GNU's timeout, but replaces that of BusyBox.
     const isHog = (pid: number): boolean => pids.includes(String(pid));
     const running = async (): Promise<readonly ProcStat[]> =>
-      (await this.inside('cat /proc/[0-9]*/stat 2>/dev/null; true'))
+      (await this.runInside('cat /proc/[0-9]*/stat 2>/dev/null; true'))
         .split('\n')
         .map(parseProcStat)
         .filter(({ pid, parent, isZombie }) => !isZombie && (isHog(pid) || isHog(parent)));
     return {
-      alive: async () => (await running()).filter(({ pid }) => isHog(pid)).length,
+      countAlive: async () => (await running()).filter(({ pid }) => isHog(pid)).length,
       cpuMs: async () => (await running()).reduce((sum, { usedMs }) => sum + usedMs, 0),
-      stop: async () => void (await this.inside(`kill -TERM ${pids.join(' ')} 2>/dev/null; true`)),
+      stop: async () => void (await this.runInside(`kill -TERM ${pids.join(' ')} 2>/dev/null; true`)),
     };
   }
 
@@ -428,11 +432,11 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   /** What its log says about its end. */
-  protected lastWords(log: string): string {
+  protected extractExitMessage(log: string): string {
     return endOfLog(log);
   }
 
-  protected died(death: Death): void {
+  protected reportDeath(death: Death): void {
     this.#onDeath?.(death);
   }
 
@@ -493,7 +497,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
 
   async #thaw(): Promise<number> {
     if (this.#state === 'frozen') {
-      await (this.#frozenBy === 'cgroup' ? this.#container.unpause() : this.inside('kill -CONT -1'));
+      await (this.#frozenBy === 'cgroup' ? this.#container.unpause() : this.runInside('kill -CONT -1'));
       this.#state = 'running';
     }
     return Date.now();
@@ -514,7 +518,7 @@ export class ContainerNode implements RuledNode, ClusterNode {
   }
 
   async #reportDeath(exitCode: number | null): Promise<void> {
-    this.died({ node: this.name, exitCode, said: this.lastWords(await this.logs()) });
+    this.reportDeath({ node: this.name, exitCode, said: this.extractExitMessage(await this.logs()) });
   }
 
   /** Starts the side container in the new namespace, and loads the rules that are in force. */

@@ -13,7 +13,7 @@ import type { ProbeReach } from '../matrix.ts';
 import { NODE_FLAGS, programFiles, RemoteProxy } from '../proxy/remote-proxy.ts';
 import { getTunnelServerArguments } from '../proxy/tunnel.ts';
 import { parseTable, renderRemoval } from './nft.ts';
-import type { Listing } from './nft.ts';
+import type { NftTableListing } from './nft.ts';
 import { attach, Shell, ShellPool } from './shell.ts';
 import type { Streams } from './shell.ts';
 
@@ -84,15 +84,15 @@ export class Sidecar {
    * Deletes a table and reads back that it is gone.
    * @returns when the lab heard of the deletion, ms since the epoch. Throws FaultError.
    */
-  async unload(table: string): Promise<number> {
-    await this.load(renderRemoval(table));
+  async unload(readTable: string): Promise<number> {
+    await this.load(renderRemoval(readTable));
     const at = Date.now();
-    await this.shell('tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"', table);
+    await this.shell('tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"', readTable);
     return at;
   }
 
   /** Reads this table from the kernel; null if it does not exist. */
-  async table(name: string): Promise<Listing | null> {
+  async readTable(name: string): Promise<NftTableListing | null> {
     const look =
       'if nft list tables | grep -qxF "table inet $1"; then nft -j list table inet "$1"; else echo none; fi';
     const said = await this.shell(look, name);
@@ -125,16 +125,16 @@ export class Sidecar {
 
   /** Whether the kernel has nft_socket. */
   matchesSockets(): Promise<boolean> {
-    const table =
+    const readTable =
       'table inet t { chain c { type filter hook prerouting priority 0; socket transparent 0; }; }';
-    return (this.#matchesSockets ??= this.shell('nft --check "$1"', table).then(
+    return (this.#matchesSockets ??= this.shell('nft --check "$1"', readTable).then(
       () => true,
       () => false,
     ));
   }
 
   /** Packets that this namespace has exchanged with others. */
-  async packets(): Promise<number> {
+  async countPackets(): Promise<number> {
     const rows = (await this.shell('cat /proc/net/dev', '')).matchAll(/^ *(?!lo:)\S+:((?: *\d+){16})/gm);
     const counts = Array.from(rows, ([, row = '']) => row.trim().split(/ +/).map(Number));
     return counts.reduce((sum, row) => sum + (row[1] ?? 0) + (row[9] ?? 0), 0);

@@ -98,14 +98,14 @@ function linkOf(links: Listener['links'], port: number, source: string): TcpProx
   for (const [id, condition] of imposed)
     if (!wanted.some((rule) => rule.id === id) && imposed.delete(id)) proxy.lift(condition);
   for (const rule of wanted.filter(({ id }) => !imposed.has(id))) {
-    const condition = conditionOf(rule);
+    const condition = selectCondition(rule);
     imposed.set(rule.id, condition);
     proxy.impose(condition);
   }
   return proxy;
 }
 
-function conditionOf({ id, toxic, asks: isAsking }: Rule): LinkCondition {
+function selectCondition({ id, toxic, asks: isAsking }: Rule): LinkCondition {
   const decide = (request: Request): Promise<Action | null> =>
     new Promise((resolve) => {
       asked.set((asks += 1), resolve);

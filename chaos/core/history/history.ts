@@ -34,7 +34,7 @@ export class History {
   }
 
   /** Switches to another clock; only before the first line. */
-  goBy(time: Time): void {
+  useClock(time: Time): void {
     this.#time = time;
     this.#startedMonotonic = time.now();
     this.#startedEpoch = time.epochMs();
@@ -45,12 +45,12 @@ export class History {
   }
 
   /** @param epochMs a time of the machine's clock, as a fault reports it */
-  timeOf(epochMs: number): number {
+  fromEpochMs(epochMs: number): number {
     return epochMs - this.#startedEpoch;
   }
 
-  /** The inverse of `timeOf`, in whole ms. */
-  epochMsOf(at: number): number {
+  /** The inverse of `fromEpochMs`, in whole ms. */
+  toEpochMs(at: number): number {
     return Math.round(at + this.#startedEpoch);
   }
 

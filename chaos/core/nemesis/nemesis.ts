@@ -35,13 +35,13 @@ export interface NemesisOptions {
    */
   readonly survivesFailures?: boolean;
   /** gets all steps so far with their real times, so that the run can be replayed */
-  readonly played?: (steps: readonly ScheduledStep[]) => void;
+  readonly onStepsRun?: (steps: readonly ScheduledStep[]) => void;
 }
 
 /** The times of a step, from a caller that knows its whole round. */
-export interface Plan {
+export interface StepTimingPlan {
   /** Resolves when the step may begin. */
-  begins(): Promise<void>;
+  waitForStart(): Promise<void>;
   hold(begunAt: number): FaultHold;
   /** see `Injection` */
   readonly isAlone: boolean;
@@ -116,14 +116,16 @@ export class Nemesis {
 
   /** @throws ScenarioUnsupportedError */
   require(steps: readonly ScheduledStep[]): void {
-    const reason = this.whyNot(steps);
+    const reason = this.findUnsupportedReason(steps);
     if (reason !== null) throw new ScenarioUnsupportedError(reason);
   }
 
   /** Why this cluster cannot play the steps; null: it can. */
-  whyNot(steps: readonly ScheduledStep[]): string | null {
+  findUnsupportedReason(steps: readonly ScheduledStep[]): string | null {
     const reasons = steps.map((step) =>
-      step.do === 'fault' ? this.lab.faults.supports(step.spec) : this.#actionOf(step).whyNot,
+      step.do === 'fault'
+        ? this.lab.faults.findUnsupportedReason(step.spec)
+        : this.#actionOf(step).findUnsupportedReason,
     );
     return reasons.find((reason) => reason !== null) ?? null;
   }
@@ -133,7 +135,7 @@ export class Nemesis {
    * @param step its id must be new. Without a plan, the first step of a round begins `at` ms after the last recovery
    * @throws ScenarioUnsupportedError, or the reason of `signal`
    */
-  async inject(step: ScheduledFault, plan?: Plan): Promise<InjectedFault> {
+  async inject(step: ScheduledFault, plan?: StepTimingPlan): Promise<InjectedFault> {
     this.require([step]);
     const healing = Promise.withResolvers<void>();
     const begun = Promise.withResolvers<Begun>();
@@ -154,7 +156,7 @@ export class Nemesis {
   }
 
   /** Resolves when the action is over. @throws as `inject` */
-  perform(planned: ScheduledAction, plan: Plan): Promise<void> {
+  perform(planned: ScheduledAction, plan: StepTimingPlan): Promise<void> {
     const round = this.#open();
     const performing = async (): Promise<void> => {
       const step = await this.#begin(round, planned, plan);
@@ -183,14 +185,14 @@ export class Nemesis {
   async #play(
     round: Round,
     planned: ScheduledFault,
-    plan: Plan | undefined,
+    plan: StepTimingPlan | undefined,
     healing: Promise<void>,
     begun: (fault: Begun) => void,
   ): Promise<HealResult> {
     const { faults, history, progress } = this.lab;
     const step = await this.#begin(round, planned, plan);
     const { id, spec, holdMs } = step;
-    const fault = faults.fault(spec);
+    const fault = faults.createFault(spec);
     const facts = faults.describe(spec);
     const { nodes } = facts;
     const mark = (phase: InferOp<typeof FAULT_EVENT>['value']['phase'], at = history.now()): number =>
@@ -198,7 +200,7 @@ export class Nemesis {
     const doubts: string[] = [];
     const record = (state: string, evidence: Evidence): void => {
       doubts.push(...evidence.checks.flatMap(({ claim, holds }) => (holds ? [] : claim)));
-      this.lab.proof(`fault ${id}, ${fault.name}: ${state}`, evidence);
+      this.lab.recordProof(`fault ${id}, ${fault.name}: ${state}`, evidence);
     };
     const isAlone = (): boolean => plan?.isAlone ?? round.steps === 1;
     const mayProbe = (): boolean => isAlone() && this.#options.probes !== false;
@@ -216,7 +218,7 @@ export class Nemesis {
       return { liftedAt, doubts, inForce, gone };
     };
     const healAgain = async (): Promise<HealResult> => {
-      const at = mark('lifted', history.timeOf(await fault.lift()));
+      const at = mark('lifted', history.fromEpochMs(await fault.lift()));
       return finish(at, at);
     };
     const active = { step, means: fault.means, evidence: () => fault.evidence({ probes: false }), healAgain };
@@ -232,11 +234,13 @@ export class Nemesis {
     let endedAt: number;
     try {
       const injected = await blamed(fault.inject({ probes: mayProbe() }));
-      const since = (begunAt = mark('begun', history.timeOf(injected.beganAt)));
-      const completeAt = mark('complete', history.timeOf(injected.completeAt));
+      const since = (begunAt = mark('begun', history.fromEpochMs(injected.beganAt)));
+      const completeAt = mark('complete', history.fromEpochMs(injected.completeAt));
       const hold = plan?.hold(since) ?? (() => healing.then(() => this.signal.throwIfAborted()));
       begun({ ...active, begunAt });
-      await Promise.all(watches.map(async (watch) => watch?.inForce?.({ begunAt: since, completeAt, hold })));
+      await Promise.all(
+        watches.map(async (watch) => watch?.onActive?.({ begunAt: since, completeAt, hold })),
+      );
       // The evidence is gathered while the fault lasts anyway, so that it does not lengthen an outage.
       await hold(0.5);
       inForce = await this.#prove(plan, () => blamed(fault.evidence({ probes: mayProbe() })));
@@ -244,11 +248,11 @@ export class Nemesis {
       record('in effect', inForce);
       await hold();
       const liftingAt = mark('lifting');
-      liftedAt = mark('lifted', history.timeOf(await blamed(fault.lift())));
+      liftedAt = mark('lifted', history.fromEpochMs(await blamed(fault.lift())));
       // A restarted node runs again long before its step ends.
       endedAt = Math.max(liftedAt, liftingAt);
       progress(`#${id} ${fault.name} healed`);
-      await Promise.all(watches.map(async (watch) => watch?.healed?.(liftedAt)));
+      await Promise.all(watches.map(async (watch) => watch?.onHealed?.(liftedAt)));
     } catch (error) {
       if (error instanceof FaultError) {
         // Play on: a violation that the other steps find still counts, though this run cannot pass any more.
@@ -286,17 +290,21 @@ export class Nemesis {
   }
 
   /** Waits for the step's time. @returns the step with the real leader */
-  async #begin<S extends ScheduledStep>(round: Round, planned: S, plan: Plan | undefined): Promise<S> {
+  async #begin<S extends ScheduledStep>(
+    round: Round,
+    planned: S,
+    plan: StepTimingPlan | undefined,
+  ): Promise<S> {
     const { cluster, time } = this.lab;
     this.#record(planned, round, planned.at, planned.holdMs);
     await round.started;
-    await plan?.begins();
+    await plan?.waitForStart();
     await (round.steady ??= (async () => {
       if (plan === undefined) await time.wait(planned.at, this.signal);
       for (const clients of this.#clients) await clients.beforeRound?.();
     })());
     this.signal.throwIfAborted();
-    const leader = planned.leader === undefined ? null : ((await cluster.leader?.()) ?? null);
+    const leader = planned.leader === undefined ? null : ((await cluster.findLeader?.()) ?? null);
     return leader === null ? planned : (withLeader(planned, leader) as S);
   }
 
@@ -314,7 +322,7 @@ export class Nemesis {
   }
 
   /** A planned fault gets one try, because a longer outage would count against the system. */
-  async #prove(plan: Plan | undefined, collect: () => Promise<Evidence>): Promise<Evidence> {
+  async #prove(plan: StepTimingPlan | undefined, collect: () => Promise<Evidence>): Promise<Evidence> {
     const { proofLimitMs = 15_000 } = this.#options;
     let last = await collect();
     if (last.ok || plan !== undefined || proofLimitMs === 0) return last;
@@ -336,18 +344,18 @@ export class Nemesis {
   }
 
   #record(step: ScheduledStep, { number: round }: Round, at: number, holdMs: number): void {
-    if (this.#options.played === undefined) return;
+    if (this.#options.onStepsRun === undefined) return;
     this.#played.set(step.id, {
       ...step,
       round,
       at: Math.round(at),
       holdMs: Math.max(0, Math.round(holdMs)),
     });
-    this.#options.played([...this.#played.values()]);
+    this.#options.onStepsRun([...this.#played.values()]);
   }
 
   #actionOf(step: ScheduledAction): Action {
-    const [action] = this.#clients.flatMap((clients) => clients.action?.(step) ?? []);
+    const [action] = this.#clients.flatMap((clients) => clients.findAction?.(step) ?? []);
     if (action === undefined) throw new ScenarioUnsupportedError(`this run has no step ${step.action}`);
     return action;
   }

@@ -2,7 +2,7 @@
 import { LAB_EVENTS } from '../history/events.ts';
 import { ScenarioUnsupportedError } from '../lab.ts';
 import type { WorkloadClients, FaultHold } from '../workload.ts';
-import type { Nemesis, Plan } from './nemesis.ts';
+import type { Nemesis, StepTimingPlan } from './nemesis.ts';
 import { endOf, roundsOf } from './schedule.ts';
 import type { Schedule, ScheduledStep } from './schedule.ts';
 
@@ -29,7 +29,7 @@ export async function playChapters(
   const { history, progress } = nemesis.lab;
   const planned = chapters.flatMap((chapter) => {
     const own = steps.filter((step) => step.chapter === chapter.name);
-    const skipped = chapter.skipped ?? nemesis.whyNot(own) ?? undefined;
+    const skipped = chapter.skipped ?? nemesis.findUnsupportedReason(own) ?? undefined;
     // Shrinking may have left a chapter without steps.
     return own.length === 0 && skipped === undefined ? [] : { chapter: { ...chapter, skipped }, own };
   });
@@ -60,9 +60,9 @@ async function playRound(nemesis: Nemesis, steps: readonly ScheduledStep[]): Pro
   };
   const ended = async (isMeant: (other: ScheduledStep) => boolean): Promise<void> =>
     void (await Promise.all(steps.filter(isMeant).map(async (other) => performed.get(other))));
-  const planOf = (step: ScheduledStep): Plan => ({
+  const planOf = (step: ScheduledStep): StepTimingPlan => ({
     isAlone: !steps.some((other) => other !== step && isNear(other, step)),
-    begins: async () => {
+    waitForStart: async () => {
       await until(startedAt + step.at);
       // On a slow machine a fault takes longer than planned. Steps that come after it in the schedule wait for it.
       await ended((other) => other.at < step.at && endOf(other) <= step.at);

@@ -42,7 +42,7 @@ it('names the first error since the fault, the new kinds of line, and the reason
 it('counts and shows a death that the target excuses', () => {
   const checkers = new CheckerSet([staysUp], ['api']);
   checkers.add({ ...LAB_EVENTS.died.op({ exitCode: 1, said: '', isExcused: true }, 'api'), time: 1 });
-  expect(checkers.verdicts()).toMatchObject([
+  expect(checkers.evaluate()).toMatchObject([
     { verdict: 'pass', detail: expect.stringContaining('api 1 ×') },
   ]);
 });

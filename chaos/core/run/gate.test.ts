@@ -185,7 +185,7 @@ async function gateOf(
       P2: { says: 'the nodes converge' },
     },
     translations: { 'acknowledged writes survive': 'escritas confirmadas sobrevivem' },
-    ...(name === undefined && { budgetsSay: 'A missed budget may pass.' }),
+    ...(name === undefined && { budgetsDescription: 'A missed budget may pass.' }),
     gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
     workloads: [],
     environment: async () => NO_ENGINE,

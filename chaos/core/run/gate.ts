@@ -123,7 +123,8 @@ export async function runGate(options: GateOptions, { run, observer }: GateModul
       if (!isPassed && options.failFast === true) break;
     } catch (error) {
       isCutOff =
-        attempts.length > 0 && hasLostEngine({ backend, environment: await target.environment(backend) });
+        attempts.length > 0 &&
+        hasLostEngine({ backend, environment: await target.describeEnvironment(backend) });
       if (isCutOff) break;
       throw error;
     }
@@ -149,7 +150,8 @@ export async function runGate(options: GateOptions, { run, observer }: GateModul
     runs,
     allowedSkips,
     notRun: gateOn(target, backend).flatMap((entry) => (done.has(entry) ? [] : entry.scenario.name)),
-    environment: (isCutOff && attempts[0]?.results.environment) || (await target.environment(backend)),
+    environment:
+      (isCutOff && attempts[0]?.results.environment) || (await target.describeEnvironment(backend)),
   };
   writeJson(directory, FILES.results, results);
   const checkers = [...new Set(target.gate.flatMap(({ scenario }) => listCheckers(target, scenario)))];

@@ -18,7 +18,7 @@ export function listCheckers(
 ): readonly Checker[] {
   return [
     ...workloads
-      .flatMap((workload) => workload.checkers(claims))
+      .flatMap((workload) => workload.createCheckers(claims))
       .filter(({ name }) => !Object.hasOwn(exceptions, name)),
     limits,
     staysUp,
@@ -59,6 +59,6 @@ export class Judgement {
 
   /** Called once. @param isWhole false: the run ended early, so only failures count */
   checks(isWhole: boolean): readonly CheckerResult[] {
-    return this.#checking.verdicts().filter((check) => isWhole || check.verdict === 'fail');
+    return this.#checking.evaluate().filter((check) => isWhole || check.verdict === 'fail');
   }
 }

@@ -296,7 +296,7 @@ export interface TargetTexts {
   /** by the ids that its checkers name. `gap`: the part that its gate does not test */
   readonly promises?: Readonly<Record<string, { readonly says: string; readonly gap?: string }>>;
   /** how its time budgets are enforced */
-  readonly budgetsSay?: string;
+  readonly budgetsDescription?: string;
   /** its own texts in the second language of the reports, by their English text */
   readonly translations?: Readonly<Record<string, string>>;
 }

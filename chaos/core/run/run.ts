@@ -70,10 +70,16 @@ export function run(options: RunOptions): Promise<Run> {
 /** The schedule of a run. @param supports default: every fault. @throws ScenarioUnsupportedError */
 export function scheduleOf(
   options: Pick<RunOptions, 'target' | 'scenario' | 'nodes' | 'seed' | 'rounds' | 'durationMs'>,
-  supports: ScheduleOptions['supports'] = () => null,
+  supports: ScheduleOptions['findUnsupportedReason'] = () => null,
 ): Schedule {
   const { target, scenario, nodes, seed, rounds, durationMs } = options;
-  return scenario.schedule({ layout: target.layout(nodes), seed, rounds, durationMs, supports });
+  return scenario.schedule({
+    layout: target.createLayout(nodes),
+    seed,
+    rounds,
+    durationMs,
+    findUnsupportedReason: supports,
+  });
 }
 
 /** Whether it ran on containers, and their engine did not answer in the end. */
@@ -101,7 +107,7 @@ class Running {
   constructor(options: RunOptions) {
     const { target, scenario } = options;
     this.#options = { ...options, progress: (line) => options.progress(this.#secrets.redact(line)) };
-    const { nodes, services, ports } = target.layout(options.nodes);
+    const { nodes, services, ports } = target.createLayout(options.nodes);
     this.#nodes = nodes;
     this.#secrets = new Secrets([target.name, scenario.name, ...nodes, ...services.keys(), ...ports]);
     this.#directory = makeRunDirectory(options.resultsIn, `${scenario.name}-${this.#runId}`);
@@ -126,7 +132,7 @@ class Running {
     }
     if (signal.reason instanceof UncaughtError) this.#aborts.push(abortOf('harness', signal.reason.message));
     const interrupted = isCutShort && isInterrupted(signal);
-    const environment = await target.environment(backend, this.#opened?.images);
+    const environment = await target.describeEnvironment(backend, this.#opened?.images);
     // Then the nodes were out of reach, so a timeout or an error says nothing about them.
     const isCutOff = hasLostEngine({ backend, environment });
     if (isCutOff) this.#aborts.splice(0, Infinity, abortOf('harness', 'the container engine went away'));
@@ -157,7 +163,7 @@ class Running {
       ...(target.omitsDiagnosis !== true &&
         this.#opened !== null && {
           diagnosis: this.#diagnosing.end(this.#logs, this.#opened.cluster.dependencies, (ms) =>
-            this.#history.timeOf(ms),
+            this.#history.fromEpochMs(ms),
           ),
         }),
       aborts: aborts.map(({ said }) => said),
@@ -186,21 +192,21 @@ class Running {
       preparation: { ...preparation, faults: [...specsOf(planned), ...preparation.faults] },
       signal,
       progress,
-      died: ({ node, ...death }) => {
+      onDeath: ({ node, ...death }) => {
         this.#hasDeath ||= death.isExcused !== true;
         progress(`${node} ended by itself`);
         history.add(LAB_EVENTS.died.op({ ...death, said: this.#secrets.redact(death.said) }, node));
       },
       secrets: this.#secrets,
       keepLogs: (started) => this.#keepLogs(started),
-      cleanedUp: (report) => (this.#cleanUp = report),
+      onCleanUp: (report) => (this.#cleanUp = report),
     });
     // Only the target knows which settings are secret, and it may find out until its cluster has started.
     this.#opened = await opening.finally(() => this.#writeRunPlan(planned));
     const { cluster } = this.#opened;
-    if (cluster.time !== undefined) history.goBy(cluster.time);
+    if (cluster.time !== undefined) history.useClock(cluster.time);
     const faults = createInjector(target.faults, cluster);
-    const schedule = scheduleOf(this.#options, faults.supports);
+    const schedule = scheduleOf(this.#options, faults.findUnsupportedReason);
     this.#writeRunPlan(schedule);
     const lab: RunContext = {
       cluster,
@@ -211,17 +217,17 @@ class Running {
       signal,
       secrets: this.#secrets,
       progress,
-      measured: (measurement) => this.#measured(measurement),
-      proof: (what, evidence) => this.#proofs.push({ what, at: history.now(), evidence }),
+      recordMeasurement: (measurement) => this.#measured(measurement),
+      recordProof: (what, evidence) => this.#proofs.push({ what, at: history.now(), evidence }),
     };
     const { act } = this.#options;
     const clients = target.workloads.flatMap((workload) => workload.open(lab, schedule) ?? []);
     const played = (steps: Schedule['steps']): void => this.#writeRunPlan({ ...schedule, steps });
-    const nemesis = new Nemesis(lab, clients, act && { played });
+    const nemesis = new Nemesis(lab, clients, act && { onStepsRun: played });
     try {
       const hasChapters = schedule.chapters !== undefined;
       if (!hasChapters) nemesis.require(schedule.steps);
-      const [whyUnsupported] = preparation.faults.flatMap((spec) => faults.supports(spec) ?? []);
+      const [whyUnsupported] = preparation.faults.flatMap((spec) => faults.findUnsupportedReason(spec) ?? []);
       if (whyUnsupported !== undefined) throw new ScenarioUnsupportedError(whyUnsupported);
 
       await runClients(lab, clients, async () => {

@@ -37,13 +37,13 @@ export class SharedCluster {
     const abort = (): void => this.#aborting.abort(signal.reason);
     const open = async (given: OpenOptions): Promise<OpenedTarget> => {
       signal.throwIfAborted();
-      this.#died = given.died;
+      this.#died = given.onDeath;
       const died = (death: Death): void => (this.#died ?? (() => (this.#isSpoilt = true)))(death);
       const { secrets } = given;
       this.#kept ??= {
         key,
         secrets,
-        opened: await target.open({ ...given, died, signal: this.#aborting.signal }),
+        opened: await target.open({ ...given, onDeath: died, signal: this.#aborting.signal }),
       };
       secrets.adopt(this.#kept.secrets);
       return { ...this.#kept.opened, release: () => (this.#died = null) };

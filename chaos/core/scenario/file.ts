@@ -44,7 +44,7 @@ export function readScenarioFile(
   nodes: number | null,
   source: ScenarioSource = readText(file),
 ): ScenarioFile {
-  const layout = target.layout(nodes);
+  const layout = target.createLayout(nodes);
   const isText = typeof source === 'string';
   const fitting = z
     .array(fileStep(verbsOf(target), layout))
@@ -113,7 +113,7 @@ export function claimsOf({
 
 /** The schema of `except`: a reason for each checker that is switched off. */
 export function exceptSchema(target: Pick<TargetSchema, 'workloads'>) {
-  const always = target.workloads.flatMap((workload) => workload.checkers({}));
+  const always = target.workloads.flatMap((workload) => workload.createCheckers({}));
   const names = [...Object.keys(claimsOf(target)), ...always.map(({ name }) => name)];
   const reason = z.string('must be a reason').trim().min(1).max(1_000).optional();
   return z.strictObject(Object.fromEntries(names.map((name) => [name, reason]))).default({});
@@ -140,7 +140,13 @@ function fileSchema<Steps extends z.ZodType>(target: TargetSchema, steps: Steps)
 function findProblem(steps: readonly FileStep[], target: TargetSchema, layout: Layout): string | null {
   const draft = defineScenario({ name: '', says: '', steps: (context) => plannedOf(steps, context) });
   try {
-    const schedule = draft.schedule({ layout, seed: 0, rounds: 1, durationMs: null, supports: () => null });
+    const schedule = draft.schedule({
+      layout,
+      seed: 0,
+      rounds: 1,
+      durationMs: null,
+      findUnsupportedReason: () => null,
+    });
     if (schedule.steps.length > STEPS_MAX)
       return `make more than ${STEPS_MAX} faults on ${layout.nodes.length} nodes`;
     return roundsOf(schedule).flatMap((round) => target.findProblem?.(round) ?? [])[0] ?? null;

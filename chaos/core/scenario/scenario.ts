@@ -27,7 +27,7 @@ export interface ScheduleOptions {
   /** how long faults are injected; null: as long as the scenario needs */
   readonly durationMs: number | null;
   /** returns null if the cluster supports the fault; used only by scenarios that choose their faults */
-  readonly supports: (spec: FaultSpec) => string | null;
+  readonly findUnsupportedReason: (spec: FaultSpec) => string | null;
 }
 
 /** The names in a cluster, known before it starts. */

@@ -8,7 +8,7 @@ import type { Layout } from './scenario.ts';
 
 export interface TargetSchema {
   /** @param nodes how many serve clients; null: the target's default */
-  layout(nodes: number | null): Layout;
+  createLayout(nodes: number | null): Layout;
   /** the kinds of fault, which give the verbs. Of two with the same name, the later one counts */
   readonly faults: readonly FaultKind[];
   /** in the order in which they start; they bring the claims and the checkers */

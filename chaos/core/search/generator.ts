@@ -6,7 +6,7 @@
  * @see Groce, Zhang, Eide, Chen, Regehr: Swarm Testing, ISSTA 2012
  */
 import assert from 'node:assert';
-import { NETWORK_CAPABILITIES } from '../cluster.ts';
+import { isNetworkCapability } from '../cluster.ts';
 import type { FaultKind } from '../fault-kind.ts';
 import type { Layout } from '../scenario/scenario.ts';
 import { oneOf } from '../util/seeded.ts';
@@ -248,7 +248,7 @@ function listVictims(variant: Variant, { nodes, servers, dependencies = [] }: La
 }
 
 function isOfNetwork({ kind }: Variant): boolean {
-  return NETWORK_CAPABILITIES.some((capability) => capability === kind.needs);
+  return isNetworkCapability(kind.needs);
 }
 
 function formatSeconds(ms: number): string {

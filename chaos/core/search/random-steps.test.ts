@@ -80,7 +80,7 @@ it('never cuts only between replicas that may not talk to each other', () => {
     seed: 1,
     rounds: 1,
     durationMs: HOUR_MS,
-    supports: () => null,
+    findUnsupportedReason: () => null,
   });
 
   const cuts = specsOf(schedule).flatMap(({ grudges }) => (grudges === undefined ? [] : [grudges]));
@@ -89,7 +89,7 @@ it('never cuts only between replicas that may not talk to each other', () => {
 });
 
 it('is unsupported on a cluster that supports no fault', () => {
-  expect(() => drawSchedule(5, { supports: () => 'no' })).toThrow(ScenarioUnsupportedError);
+  expect(() => drawSchedule(5, { findUnsupportedReason: () => 'no' })).toThrow(ScenarioUnsupportedError);
 });
 
 function drawSchedule(nodeCount: number, options: Partial<ScheduleOptions> = {}): Schedule {
@@ -105,7 +105,7 @@ function drawSchedule(nodeCount: number, options: Partial<ScheduleOptions> = {})
     seed: 1,
     rounds: 1,
     durationMs: HOUR_MS,
-    supports: () => null,
+    findUnsupportedReason: () => null,
     ...options,
   });
 }

@@ -95,7 +95,10 @@ function isProvableWithin(first: DrawnFault, other: DrawnFault, generator: Fault
 }
 
 /** Returns the steps before the first one that the cluster does not support. */
-function takeSupported(steps: readonly PlannedStep[], { supports }: PlanContext): readonly PlannedStep[] {
+function takeSupported(
+  steps: readonly PlannedStep[],
+  { findUnsupportedReason: supports }: PlanContext,
+): readonly PlannedStep[] {
   const firstUnsupported = steps.findIndex((step) => 'spec' in step && supports(step.spec) !== null);
   return firstUnsupported === -1 ? steps : steps.slice(0, firstUnsupported);
 }

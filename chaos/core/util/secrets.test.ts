@@ -22,7 +22,7 @@ it.each([
 it('keeps the values of the lab, and the differences between other values', () => {
   const secrets = new Secrets();
   secrets.learn({ password: '1234', token: '5678' });
-  const shown = ['v1234', '1234', '5678', '1234'].map((value) => secrets.aliasOf(value));
+  const shown = ['v1234', '1234', '5678', '1234'].map((value) => secrets.getAlias(value));
   expect(shown).toEqual(['v1234', '[redacted] 1', '[redacted] 2', '[redacted] 1']);
 });
 

@@ -106,7 +106,7 @@ export class Secrets {
   }
 
   /** Equal values stay equal and different ones stay different, so the checkers decide as they would have. */
-  aliasOf(value: string): string {
+  getAlias(value: string): string {
     if (OWN_VALUE.test(value) || this.redact(value) === value) return value;
     const alias = this.#aliases.get(value) ?? `${REDACTED} ${this.#aliases.size + 1}`;
     this.#aliases.set(value, alias);

@@ -7,19 +7,19 @@ const shop = Lab.target(`${__dirname}/target.yml`).shared();
 
 test('idle-error: the API survives the end of its connections', async () => {
   const lab = await shop.start();
-  await lab.play([{ kill: 'db', for: '1s' }]);
+  await lab.run([{ kill: 'db', for: '1s' }]);
   await expect(lab).toPass();
 });
 
 test('leak: a slow database does not empty the pool', async () => {
   const lab = await shop.claims({ recovery: '5s' }).start();
-  await lab.play([{ link: 'db', from: 'api', delay: '1s', match: 'insert', first: 'all', for: '3s' }]);
+  await lab.run([{ link: 'db', from: 'api', delay: '1s', match: 'insert', first: 'all', for: '3s' }]);
   await expect(lab).toPass();
 });
 
 test('double: a lost answer does not double an order', async () => {
   const lab = await shop.start();
-  await lab.link('api', 'db').loseAnswer({ match: 'insert into orders' });
+  await lab.link('api', 'db').loseResponse({ match: 'insert into orders' });
   await expect(lab).toPass();
 });
 
@@ -31,13 +31,13 @@ test('dual-write: an order is shipped although its job was lost', async () => {
 
 test('cache-hang: the catalogue works without its cache', async () => {
   const lab = await shop.claims({ latency: '2500ms' }).start();
-  await lab.play([{ link: 'redis', from: 'api', 'black-hole': true, for: '4s' }]);
+  await lab.run([{ link: 'redis', from: 'api', 'black-hole': true, for: '4s' }]);
   await expect(lab).toPass();
 });
 
 test('stale-ip: the proxy finds the API at a new address', async () => {
   const lab = await shop.claims({ recovery: '10s' }).start();
-  await lab.play([{ 'restart-elsewhere': 'api', for: '1s' }]);
+  await lab.run([{ 'restart-elsewhere': 'api', for: '1s' }]);
   await expect(lab).toPass();
 });
 
@@ -47,6 +47,6 @@ test('no-drain: a running request survives a deployment', async () => {
     .workload('reports', reports)
     .claims({ 'graceful-stop': true, recovery: '15s' })
     .start();
-  await lab.play([{ stop: 'api', for: '1s' }]);
+  await lab.run([{ stop: 'api', for: '1s' }]);
   await expect(lab).toPass();
 });

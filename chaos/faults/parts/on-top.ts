@@ -1,7 +1,7 @@
 /** A fault that kills or freezes nodes, and changes their disks meanwhile. It adds its evidence to that of the base. */
 import type { EvidenceCheck, Evidence, Fault, InjectionTimes } from '../../core/fault.ts';
 
-export interface Addition {
+export interface FaultExtension {
   readonly name: string;
   /** what happens to the disks, in words */
   readonly means: string;
@@ -11,7 +11,7 @@ export interface Addition {
   readonly change: () => Promise<readonly EvidenceCheck[]>;
 }
 
-export function extendFault(base: Fault, { name, means, before, change }: Addition): Fault {
+export function extendFault(base: Fault, { name, means, before, change }: FaultExtension): Fault {
   let checks: readonly EvidenceCheck[] = [];
   return {
     name,

@@ -66,7 +66,7 @@ function processFault(node: ClusterNode, steps: ProcessSteps, time: Time): Fault
     evidence: async () => {
       const checks = [steps.check(name, await node.status(), before)];
       const { wanted, limitMs = ANSWER_LIMIT_MS } = steps.port ?? {};
-      const answer = wanted === undefined ? null : ((await node.ask?.(limitMs)) ?? null);
+      const answer = wanted === undefined ? null : ((await node.probe?.(limitMs)) ?? null);
       if (wanted !== undefined && answer !== null)
         checks.push({ claim: `${name}: ${PORT_CLAIMS[wanted]} (${answer})`, holds: answer === wanted });
       return createEvidence(checks, NOTHING_COUNTED);
@@ -78,7 +78,7 @@ function processFault(node: ClusterNode, steps: ProcessSteps, time: Time): Fault
       // A node that was frozen first has to process what arrived meanwhile.
       const answer = await poll(async () => {
         if ((await node.status()).state !== 'running') return null;
-        const said = (await node.ask?.(ANSWER_LIMIT_MS)) ?? 'unasked';
+        const said = (await node.probe?.(ANSWER_LIMIT_MS)) ?? 'unasked';
         return said === 'answered' || said === 'unasked' ? said : null;
       }, RETURN);
       const claim = answer === 'unasked' ? `${name} runs again` : `${name} answers again`;

@@ -5,15 +5,15 @@ import type { EvidenceCheck, Evidence, Fault, InjectionTimes } from '../../core/
 import { MACHINE_TIME } from '../../core/util/time.ts';
 import type { Time } from '../../core/util/time.ts';
 
-export interface Steps {
+export interface FaultSteps {
   readonly name: string;
   readonly means: string;
   inject(): Promise<void>;
   /** checks that the fault is in effect now */
-  inForce(): Promise<readonly EvidenceCheck[]>;
+  checkActive(): Promise<readonly EvidenceCheck[]>;
   lift(): Promise<void>;
   /** checks that the fault is gone */
-  healed(): Promise<readonly EvidenceCheck[]>;
+  checkHealed(): Promise<readonly EvidenceCheck[]>;
 }
 
 const HEAL_BUDGET_MS = 10_000;
@@ -22,11 +22,11 @@ const NOTHING_COUNTED = { count: 0, bytes: 0 };
 export class StepFault implements Fault {
   readonly name: string;
   readonly means: string;
-  readonly #steps: Steps;
+  readonly #steps: FaultSteps;
   readonly #time: Time;
   #liftedAt: number | null = null;
 
-  constructor(steps: Steps, time: Time = MACHINE_TIME) {
+  constructor(steps: FaultSteps, time: Time = MACHINE_TIME) {
     this.#time = time;
     this.name = steps.name;
     this.means = steps.means;
@@ -41,7 +41,7 @@ export class StepFault implements Fault {
   }
 
   async evidence(): Promise<Evidence> {
-    return createEvidence(await this.#steps.inForce(), NOTHING_COUNTED);
+    return createEvidence(await this.#steps.checkActive(), NOTHING_COUNTED);
   }
 
   async lift(): Promise<number> {
@@ -58,7 +58,7 @@ export class StepFault implements Fault {
     // libfaketime reads its file once a second, and a store retries when there is room again.
     await poll(
       async () => {
-        checks = await this.#steps.healed();
+        checks = await this.#steps.checkHealed();
         return checks.every(({ holds }) => holds) ? true : null;
       },
       { everyMs: 250, budgetMs: HEAL_BUDGET_MS },

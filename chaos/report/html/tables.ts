@@ -13,14 +13,14 @@ const ROWS_MAX = 400;
 
 export function renderMeasurements(
   results: Results,
-  { budgetsSay, translations = {} }: TargetTexts,
+  { budgetsDescription, translations = {} }: TargetTexts,
 ): Markup | null {
   const { measurements: all, rounds } = results;
   if (all.length === 0) return null;
   const shown = all.slice(0, ROWS_MAX);
   return html`<section class="long">
     <h2>${both('Measured times and budgets', 'Tempos medidos e metas')}</h2>
-    ${budgetsSay === undefined ? null : html`<p class="note">${said(budgetsSay, translations)}</p>`}
+    ${budgetsDescription === undefined ? null : html`<p class="note">${said(budgetsDescription, translations)}</p>`}
     <div class="wide">
       <table>
         <thead>

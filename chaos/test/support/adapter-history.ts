@@ -14,11 +14,11 @@ export function checked(
   happened: readonly (Op | Operation | Readback)[],
 ): readonly CheckerResult[] {
   const checking = new CheckerSet(
-    ANY_TARGET.workloads.flatMap((one) => one.checkers(claims)),
+    ANY_TARGET.workloads.flatMap((one) => one.createCheckers(claims)),
     [],
   );
   for (const [i, one] of happened.entries()) for (const op of opsOfAdapter(one, i)) checking.add(op);
-  return checking.verdicts();
+  return checking.evaluate();
 }
 
 export function opsOfAdapter(one: Op | Operation | Readback, process: number): readonly Op[] {

@@ -49,7 +49,7 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     kill: () => setUp(false),
     start: async () => ({ launchedAt: await setUp(true) }),
     status: async () => ({ state: node.isUp ? 'running' : 'stopped', life: null }),
-    ask: async () => null,
+    probe: async () => null,
     logs: async () => log,
   };
   return {
@@ -63,8 +63,8 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     whyNotReady: async () => null,
     startPeriodMs: async () => 0,
     requireRunning: async () => undefined,
-    require: async (_what: string, whyNot: () => Promise<string | null>) =>
-      pollProblem(whyNot, { everyMs: 10, budgetMs: 20_000 }),
+    require: async (_what: string, findUnsupportedReason: () => Promise<string | null>) =>
+      pollProblem(findUnsupportedReason, { everyMs: 10, budgetMs: 20_000 }),
     flushDisks: async () => undefined,
     close: async () => ({ leftovers: [], removed: 0 }),
   } as unknown as TargetCluster;

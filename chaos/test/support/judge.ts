@@ -19,7 +19,7 @@ export function judge(
 ): Told {
   const checking = new CheckerSet([checker], nodes);
   for (const op of lines) checking.add(op);
-  const [finding] = checking.verdicts();
+  const [finding] = checking.evaluate();
   if (finding === undefined) throw new Error(`${checker.name} gives no result`);
   const { verdict, detail, violations, numbers, promises } = finding;
   return {

@@ -46,8 +46,8 @@ describe('in a shared project', () => {
   it('the proxy is there again after a restart of either end, and a cut still holds in front of it', async () => {
     const lab = (last = await shop.claims({ recovery: '30s' }).start());
     const slow = { link: 'db', from: 'api', latency: '20ms', for: '1s' } as const;
-    await lab.play([{ kill: 'db', for: '1s' }, { 'restart-elsewhere': 'api', for: '1s' }, slow]);
-    await lab.play([
+    await lab.run([{ kill: 'db', for: '1s' }, { 'restart-elsewhere': 'api', for: '1s' }, slow]);
+    await lab.run([
       { isolate: 'db', ports: ['sql'], direction: 'in', for: '2s' },
       { latency: 'db', by: 20, for: '1s' },
     ]);
@@ -56,7 +56,7 @@ describe('in a shared project', () => {
 
   it('a clock jumps, and hogs run', async () => {
     const lab = (last = await shop.start());
-    await lab.play([
+    await lab.run([
       { clock: 'api', jumpMs: 60_000, driftPpm: 0, for: '4s' },
       { 'cpu-hog': 'api', hogs: 1, for: '3s' },
     ]);
@@ -65,7 +65,7 @@ describe('in a shared project', () => {
 
   it('a fault that hits no request is not proven', async () => {
     const lab = (last = await shop.start());
-    await expect((await lab.link('api', 'db').loseAnswer({ match: 'drop table' })).heal()).rejects.toThrow(
+    await expect((await lab.link('api', 'db').loseResponse({ match: 'drop table' })).heal()).rejects.toThrow(
       /0 times.*drop table.*requests began with .*insert/s,
     );
   });
@@ -110,7 +110,7 @@ it("faults of PostgreSQL in testcontainers hit a pool in the test's process", as
   const ask = (): Promise<string> => pool.query('select 1').then(() => 'ok', String);
   pool.on('error', () => undefined);
   const faults = [
-    [() => lab.link('test', 'db').latency('3s', { on: 'answer' }), /Query read timeout/],
+    [() => lab.link('test', 'db').latency('3s', { on: 'response' }), /Query read timeout/],
     [() => lab.latency('db', '2s'), /Query read timeout/],
     [() => lab.partition('db'), /Query read timeout/],
     [() => lab.kill('db'), /ECONNRESET|terminated/],

@@ -56,7 +56,7 @@ it('injects, proves and lifts the other faults', async () => {
     { isolate: 'follower', ports: ['peer'], how: 'reset', for: '2s' },
     { isolate: 'follower', how: 'reset', for: '2s' },
   ] as const;
-  await lab.play(steps.map((step) => ({ ...step, after: '500ms' })));
+  await lab.run(steps.map((step) => ({ ...step, after: '500ms' })));
   await expect(lab).toPass();
 });
 

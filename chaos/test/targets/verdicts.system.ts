@@ -135,7 +135,7 @@ it.concurrent.each(ROWS)(
   async ({ target, steps, defect, verdict, checkers }) => {
     await using lab = await builderOf(target, defect).start();
     // A project that never recovers ends the run.
-    await lab.play(steps).catch((error: Error) => expect(error.message).toMatch(/^the run has ended/));
+    await lab.run(steps).catch((error: Error) => expect(error.message).toMatch(/^the run has ended/));
     const outcome = await lab.finish();
     expect(outcome).toEqual(expect.objectContaining({ verdict }));
     const giving = outcome.checks.filter(

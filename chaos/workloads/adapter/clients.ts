@@ -203,7 +203,7 @@ export class AdapterClients {
   redacted(final: Readback): Readback {
     const { secrets } = this.#modules;
     const registers =
-      final.registers && mapValues(final.registers, (value) => value && secrets.aliasOf(value));
+      final.registers && mapValues(final.registers, (value) => value && secrets.getAlias(value));
     return { ...final, registers };
   }
 
@@ -340,7 +340,7 @@ export class AdapterClients {
   ): Promise<Operation> {
     const { history, secrets } = this.#modules;
     const { f, ...input } = asking;
-    const value = { ...input, from: input.from && secrets.aliasOf(input.from) };
+    const value = { ...input, from: input.from && secrets.getAlias(input.from) };
     const { invokedAt, complete } = history.invoke({ f: `adapter.${f}`, value, node: node.name });
     const result: Answer = await this.#call(node, asking.key, work, leastMs).then(
       (answer) => resultOf(asking, answer),
@@ -353,7 +353,7 @@ export class AdapterClients {
     const { outcome, value: read, balances, isMismatch, reason = isMismatch ? MISMATCH : 'refused' } = result;
     const endedAt =
       outcome === 'ok'
-        ? complete(outcome, { value: read && secrets.aliasOf(read), balances })
+        ? complete(outcome, { value: read && secrets.getAlias(read), balances })
         : complete(outcome, null, secrets.redact(reason));
     const operation = { ...asking, node: node.name, invokedAt, endedAt, ...result };
     this.#succeededAt.set(f, Math.max(this.#succeededAt.get(f) ?? -1, outcome === 'ok' ? invokedAt : -1));

@@ -18,7 +18,7 @@ export interface Observed {
 export function observing(check: (observed: Observed) => Finding): Checker['begin'] {
   return (_nodes, share) => {
     const observed = share(Observing);
-    return { add: () => undefined, verdict: () => check(observed) };
+    return { add: () => undefined, evaluate: () => check(observed) };
   };
 }
 

@@ -61,7 +61,7 @@ export function itemCheckers(claims: RunClaims): readonly Checker[] {
       category: name === 'all-processed' ? 'calls' : 'safety',
       begin: (_nodes, share) => {
         const items = share(Items);
-        return { add: () => undefined, verdict: () => items.judge(name, rule) };
+        return { add: () => undefined, evaluate: () => items.judge(name, rule) };
       },
     }));
 }
@@ -85,7 +85,7 @@ export function checkerOf(name: string): Checker {
               : `failed in all ${tries} tries; the last error follows`,
         };
       };
-      return { add, verdict: () => finding };
+      return { add, evaluate: () => finding };
     },
   };
 }

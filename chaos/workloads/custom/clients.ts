@@ -11,7 +11,7 @@ import type { WorkloadClients } from '../../core/workload.ts';
 import { ITEM_RULES } from './checkers.ts';
 import { CHECKED, LISTED } from './history.ts';
 import type { Listed } from './history.ts';
-import type { Invoke, Returned } from './host.ts';
+import type { Invoke, InvocationResult } from './host.ts';
 import type { CallRecord } from './types.ts';
 
 export interface CustomOptions {
@@ -99,8 +99,8 @@ export class CustomClients implements WorkloadClients {
     }
   }
 
-  watch(): { healed(at: number): void } {
-    return { healed: (at) => void (this.#healedAt = Math.max(this.#healedAt, at)) };
+  watch(): { onHealed(at: number): void } {
+    return { onHealed: (at) => void (this.#healedAt = Math.max(this.#healedAt, at)) };
   }
 
   async recover(healedAt: number): Promise<void> {
@@ -223,7 +223,7 @@ export class CustomClients implements WorkloadClients {
     context: object,
     signal: AbortSignal,
     node = this.#servers[0],
-  ): Promise<Returned> {
+  ): Promise<InvocationResult> {
     let url: string;
     try {
       // This throws if the node does not run.

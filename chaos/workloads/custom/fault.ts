@@ -16,7 +16,7 @@ export function customFault(
   name: string,
   hostOn: (cluster: Cluster) => readonly [Invoke, AbortSignal | undefined],
 ): FaultKind {
-  return { name, make: ({ nodes = [] }, cluster) => faultOf(name, nodes, ...hostOn(cluster)) };
+  return { name, create: ({ nodes = [] }, cluster) => faultOf(name, nodes, ...hostOn(cluster)) };
 }
 
 function faultOf(name: string, nodes: readonly string[], invoke: Invoke, interrupt?: AbortSignal): Fault {
@@ -52,12 +52,12 @@ function faultOf(name: string, nodes: readonly string[], invoke: Invoke, interru
       await each('inject');
       isInjected = true;
     },
-    inForce: () => checks(true),
+    checkActive: () => checks(true),
     lift: async () => {
       // `heal` is called once. After a failed `inject`, it may fail for want of anything to undo.
       lifting ??= each('heal');
       await (isInjected ? lifting : lifting.catch(() => undefined));
     },
-    healed: () => checks(false),
+    checkHealed: () => checks(false),
   });
 }

@@ -16,17 +16,17 @@ export interface Invocation {
   readonly context: Readonly<Record<string, unknown>>;
 }
 
-export interface Returned {
+export interface InvocationResult {
   readonly outcome: 'ok' | 'fail' | 'info';
   readonly value?: unknown;
   readonly error?: string;
 }
 
 /** How the lab calls the user's functions. It never rejects. */
-export type Invoke = (invocation: Invocation, signal: AbortSignal) => Promise<Returned>;
+export type Invoke = (invocation: Invocation, signal: AbortSignal) => Promise<InvocationResult>;
 
 export const KINDS = ['workloads', 'checks', 'faults'] as const;
-export const UNENDED: Returned = { outcome: 'info', error: 'it did not end' };
+export const UNENDED: InvocationResult = { outcome: 'info', error: 'it did not end' };
 const ERROR_CHARS_MAX = 2_000;
 
 export function outlineOf({ workloads = {}, checks = {}, faults = {} }: Extensions): Outline {
@@ -50,7 +50,7 @@ export function hostOf(extensions: Extensions, node: (name: string) => NodeHandl
   };
 }
 
-async function returnedOf(value: unknown): Promise<Returned> {
+async function returnedOf(value: unknown): Promise<InvocationResult> {
   if (value === false) return { outcome: 'fail', error: 'it returned false' };
   const { exitCode = 0, output } = Object(value) as {
     readonly exitCode?: unknown;

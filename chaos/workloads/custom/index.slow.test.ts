@@ -279,7 +279,7 @@ async function played(
   const recovery = recoveryWorkload(20);
   const open: typeof recovery.open = (...all) =>
     Object.assign(recovery.open(...all) ?? {}, { coolDown: undefined });
-  const plain = { ...ANY_TARGET, layout, workloads: [{ ...recovery, open }] };
+  const plain = { ...ANY_TARGET, createLayout: layout, workloads: [{ ...recovery, open }] };
   const schema = { ...plain, ...extend(plain, [hosted(extensions)], 3_000) };
   const file = readScenarioFile(
     'test',
@@ -295,7 +295,7 @@ async function played(
     gate: [],
     parse: () => scenario,
     open: async () => ({ cluster, images: [] }),
-    environment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
+    describeEnvironment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
   };
   const { results, directory } = await runAndReport({
     target,

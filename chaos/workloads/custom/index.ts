@@ -54,7 +54,7 @@ export function extend(
       signals.set(lab.cluster, lab.signal);
       if (workloads.length + checks.length === 0) return null;
       // The nodes that a larger scale adds all serve clients.
-      const { nodes, servers } = target.layout(null);
+      const { nodes, servers } = target.createLayout(null);
       const serving = lab.cluster.nodes.filter(({ name }) => servers.includes(name) || !nodes.includes(name));
       return new CustomClients(lab, serving, {
         workloads,
@@ -94,7 +94,7 @@ function withCustom(
   const custom: TargetWorkload = {
     name: 'custom',
     claims: { ...ITEM_CLAIMS, ...Object.fromEntries(checks.map((name) => [name, Budget])) },
-    checkers: (claims) => [
+    createCheckers: (claims) => [
       ...itemCheckers(claims),
       ...checks.filter((name) => name in claims).map(checkerOf),
     ],

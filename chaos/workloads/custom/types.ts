@@ -42,7 +42,7 @@ export type Item = string | { readonly id: string; readonly processed: boolean |
  */
 export type Check = (context: Context & { readonly calls: readonly CallRecord[] }) => unknown;
 
-/** Its name is a verb of `inject`, `play` and scenario files. The functions are called for each node of the step. */
+/** Its name is a verb of `inject`, `run` and scenario files. The functions are called for each node of the step. */
 export interface CustomFault {
   inject(context: FaultContext): unknown;
   heal(context: FaultContext): unknown;

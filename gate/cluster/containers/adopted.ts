@@ -63,7 +63,7 @@ export async function adoptComposeCluster(options: ComposeClusterOptions): Promi
   const apiToken = token === '' ? null : token;
   const cluster = new AdoptedCluster(
     engine,
-    { runId: options.runId, died: options.died, nodes: found.length },
+    { runId: options.runId, onDeath: options.died, nodes: found.length },
     apiToken,
     project,
   );

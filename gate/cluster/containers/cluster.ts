@@ -72,7 +72,7 @@ export async function startContainerCluster(options: LatticeOptions): Promise<Co
     return cluster;
   } catch (error) {
     const report = await cluster.close();
-    options.cleanedUp?.(report);
+    options.onCleanUp?.(report);
     signal?.throwIfAborted();
     throw error;
   } finally {
@@ -112,13 +112,13 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     this.#options = options;
   }
 
-  override lacks(capability: Capability): string | null {
+  override explainMissingCapability(capability: Capability): string | null {
     if (capability === 'clock' && this.#options.prepare?.clocks !== true)
       return 'the cluster was opened without separate clocks for the nodes';
-    const needsOwnNodes = capability === 'hog' || capability === 'startElsewhere';
+    const needsOwnNodes = capability === 'startCpuHogs' || capability === 'startElsewhere';
     return needsOwnNodes && this.isAdopted
       ? 'it needs a lattice that the lab has started'
-      : super.lacks(capability);
+      : super.explainMissingCapability(capability);
   }
 
   async cpuTimes(): Promise<ClusterCpuTimes> {
@@ -176,7 +176,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
       if (!(error instanceof BadFileError) || said === undefined) throw error;
       throw new NodeStartError('a node', error.message.split('\n', 1)[0] ?? '', said);
     });
-    bank?.trust((await this.nodes[0]?.inside('cat /run/aethel/ca.pem')) ?? '');
+    bank?.trust((await this.nodes[0]?.runInside('cat /run/aethel/ca.pem')) ?? '');
     await waitForAll(this.nodes.map((node) => node.untilServing()));
     await bank?.admitFirst(this.nodes);
     while (this.nodes.length < count) {
@@ -237,21 +237,21 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     return output;
   }
 
-  protected override networkHooks(): NetworkHooks {
+  protected override createNetworkHooks(): NetworkHooks {
     return this.isAdopted ? {} : { measureDelay: (spec) => firstBytes(spec, this.nodes) };
   }
 
   protected createNodes(replicas: readonly Replica[]): LatticeContainer[] {
     return replicas
       .filter(({ serviceName }) => serviceName === LATTICE_SERVICE)
-      .map(({ id, number }) => this.#nodeOf(id, number, this.#options.died));
+      .map(({ id, number }) => this.#nodeOf(id, number, this.#options.onDeath));
   }
 
   get #clocks(): string {
     return `${this.project}-clocks`;
   }
 
-  #nodeOf(id: string, number: number, died: LatticeOptions['died']): LatticeContainer {
+  #nodeOf(id: string, number: number, died: LatticeOptions['onDeath']): LatticeContainer {
     const onDeath = died ?? (() => undefined);
     return new LatticeContainer(this, { id, name: `node${number}`, serviceName: LATTICE_SERVICE, onDeath });
   }
@@ -286,7 +286,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
     };
     // A fault of the shared disk would hit all replicas. So that it can spare some, each gets a disk of its own.
     const own = prepare?.disks === undefined || this.#sharedDisk !== null ? null : await this.disks.create();
-    node.disk = this.disks.under(own ?? this.#sharedDisk);
+    node.disk = this.disks.findByVolume(own ?? this.#sharedDisk);
     const volumes = {
       ...(prepare?.clocks === true && { [CLOCKS_DIRECTORY]: this.#clocks }),
       ...(own !== null && { [STATE_ROOT]: own }),
@@ -308,7 +308,7 @@ export class ContainerCluster extends ComposeCluster<LatticeContainer> implement
       }),
     };
     const { id } = await cloneContainer(this.engine, this.#template, changes);
-    const node = this.#nodeOf(id, number, program === undefined ? this.#options.died : undefined);
+    const node = this.#nodeOf(id, number, program === undefined ? this.#options.onDeath : undefined);
     this.members.push(node);
     await this.#prepare(node);
     // A free slot may be that of a node that is down, or of an earlier newcomer.

@@ -81,7 +81,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     return this.#phase !== 'served';
   }
 
-  override ask(limitMs: number): Promise<PortReaction> {
+  override probe(limitMs: number): Promise<PortReaction> {
     return ask(this.isUp ? this.url : this.#url, limitMs);
   }
 
@@ -134,7 +134,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     const served = this.#phase === 'served' && this.isUp;
     const report = await super.stop();
     if (served && isCrash(report.exitCode, null))
-      this.died({ node: this.name, exitCode: report.exitCode, said: getLogTail(await this.logs()) });
+      this.reportDeath({ node: this.name, exitCode: report.exitCode, said: getLogTail(await this.logs()) });
     return report;
   }
 
@@ -174,15 +174,15 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
     return super.changeState(change);
   }
 
-  override onState(script: string): Promise<string> {
+  override runInStateDirectory(script: string): Promise<string> {
     if (this.#lattice.isAdopted) throw new FaultError("the state of an adopted node is the user's");
-    return super.onState(script);
+    return super.runInStateDirectory(script);
   }
 
-  protected override died(death: Death): void {
+  protected override reportDeath(death: Death): void {
     // The engine may have restarted it before the event with its exit code came.
     if (this.expectsSigkill && (death.exitCode ?? KILLED) === KILLED) return;
-    if (this.#phase === 'served') super.died(death);
+    if (this.#phase === 'served') super.reportDeath(death);
     else this.#phase = 'failed';
   }
 

@@ -38,7 +38,7 @@ describe('the process cluster', () => {
       nodes: 3,
       runId: `test-${randomUUID()}`,
       main: FAKE,
-      died: (death) => deaths.push(death),
+      onDeath: (death) => deaths.push(death),
     });
     cluster = withFaults(site);
   });
@@ -103,7 +103,7 @@ describe('the process cluster', () => {
     const dial = (from: number, to: number) => text(`${node(from).url}/dial/${ports[to]}`);
     expect(await dial(0, 1)).toBe('node2');
 
-    const cut = cluster.fault(isolated('p2p'));
+    const cut = cluster.createFault(isolated('p2p'));
     await cut.inject();
     expect(await Promise.all([dial(0, 1), dial(2, 0), dial(1, 2)])).toEqual(['', '', 'node3']);
     expect((await cut.evidence()).ok).toBe(true);
@@ -113,7 +113,7 @@ describe('the process cluster', () => {
 
   it('cuts both lungs, and the proof is that both are silent', async () => {
     const target = new URL(node(1).url).port;
-    const cut = cluster.fault(isolated('both'));
+    const cut = cluster.createFault(isolated('both'));
     await cut.inject();
     await text(`${node(0).url}/dial/${target}`);
     const evidence = await cut.evidence();
@@ -124,7 +124,7 @@ describe('the process cluster', () => {
   });
 
   it('leaves a cut of P2P unproven if it stops none of the nodes’ own traffic', async () => {
-    const cut = cluster.fault(isolated('p2p'));
+    const cut = cluster.createFault(isolated('p2p'));
     await cut.inject(UNPROBED);
     const { checks } = await cut.evidence(UNPROBED);
     await cut.heal(UNPROBED);
@@ -134,7 +134,7 @@ describe('the process cluster', () => {
   });
 
   it('proves a cut of the idle HTTP port by what the lab itself dials, and tells so', async () => {
-    const cut = cluster.fault(isolated('http'));
+    const cut = cluster.createFault(isolated('http'));
     await cut.inject(UNPROBED);
     for (const evidence of [await cut.evidence(UNPROBED), await cut.evidence(UNPROBED)]) {
       expect(evidence.ok).toBe(true);
@@ -147,7 +147,7 @@ describe('the process cluster', () => {
     { kind: 'kill', nodes: ['node3'] },
     { kind: 'freeze', nodes: ['node3'], how: 'sigstop' },
   ] as const)('proves a $kind by what the ports say, and its end', async (spec) => {
-    const fault = cluster.fault(spec);
+    const fault = cluster.createFault(spec);
     const before = Date.now();
     const { beganAt } = await fault.inject();
     expect(beganAt).toBeGreaterThanOrEqual(before);
@@ -159,7 +159,7 @@ describe('the process cluster', () => {
   });
 
   it.each(['sigterm', 'sigkill'] as const)('restarts by %s, on several nodes at once', async (how) => {
-    const fault = cluster.fault({ kind: 'restart', nodes: ['node2', 'node3'], how });
+    const fault = cluster.createFault({ kind: 'restart', nodes: ['node2', 'node3'], how });
     const pids = [node(1).pid, node(2).pid];
     expect(await fault.evidence()).toMatchObject({ ok: false });
     await fault.inject();
@@ -170,10 +170,12 @@ describe('the process cluster', () => {
 
   it('says why it cannot do what it cannot do, and does not pretend', () => {
     const absent: FaultSpec = { kind: 'kill', nodes: ['node9'] };
-    expect(cluster.supports(isolated('p2p'))).toBeNull();
-    expect(cluster.supports(absent)).toMatch(/^there is no .*; the nodes are /);
-    expect(cluster.supports({ kind: 'dns', nodes: ['node1'] })).toMatch(/needs the capability dns/);
-    expect(() => cluster.fault(absent)).toThrow(FaultUnsupportedError);
+    expect(cluster.findUnsupportedReason(isolated('p2p'))).toBeNull();
+    expect(cluster.findUnsupportedReason(absent)).toMatch(/^there is no .*; the nodes are /);
+    expect(cluster.findUnsupportedReason({ kind: 'dns', nodes: ['node1'] })).toMatch(
+      /needs the capability dns/,
+    );
+    expect(() => cluster.createFault(absent)).toThrow(FaultUnsupportedError);
   });
 
   needs(LINUX).it(

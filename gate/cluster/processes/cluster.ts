@@ -52,7 +52,7 @@ export async function startProcessCluster(options: ProcessClusterOptions): Promi
     await cluster.open();
   } catch (error) {
     const report = await cluster.close();
-    options.cleanedUp?.(report);
+    options.onCleanUp?.(report);
     options.signal?.throwIfAborted();
     throw error;
   } finally {
@@ -103,7 +103,7 @@ export class ProcessCluster implements LatticeCluster {
       (name) => this.#nodes.some((node) => node.name === name && node.state === 'running'),
     );
     this.network = networkOf(this.links);
-    this.#reaper = Reaper.over('processes', this.directory);
+    this.#reaper = Reaper.start('processes', this.directory);
   }
 
   get nodes(): readonly ProcessNode[] {
@@ -125,11 +125,11 @@ export class ProcessCluster implements LatticeCluster {
     await this.bank?.admitFirst(this.#nodes);
   }
 
-  lacks(capability: Capability): string | null {
-    const usesBash = capability === 'onState' || capability === 'changeState';
+  explainMissingCapability(capability: Capability): string | null {
+    const usesBash = capability === 'runInStateDirectory' || capability === 'changeState';
     if (usesBash && process.platform === 'win32')
       return 'on Windows, the lab cannot change the files of a process; run the nodes in containers';
-    if (capability === 'hog' && process.platform !== 'linux')
+    if (capability === 'startCpuHogs' && process.platform !== 'linux')
       return 'only Linux shows the processor time that proves it; run the nodes in containers';
     return null;
   }
@@ -234,7 +234,7 @@ export class ProcessCluster implements LatticeCluster {
       bank: this.bank,
       onServing: async () => this.bank?.admitNewcomers(this.#nodes),
       onChange: () => this.#writeRunFile(),
-      onDeath: (death) => (guest === undefined ? this.#options.died?.(death) : undefined),
+      onDeath: (death) => (guest === undefined ? this.#options.onDeath?.(death) : undefined),
     });
     const pairs = this.#allNodes.flatMap((other) => [
       { from: name, to: other.name },

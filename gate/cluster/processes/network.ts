@@ -25,7 +25,7 @@ const OWN_TRAFFIC = { everyMs: 250, budgetMs: 5_000 };
 export function networkOf(links: Links): Network {
   return {
     cut: (spec) => new LinkCut(spec, links),
-    whyNot: (spec) =>
+    findUnsupportedReason: (spec) =>
       spec['how'] === 'drop' || isMutual(spec.grudges ?? {})
         ? null
         : 'a proxy resets a connection for both ends, not for one',
@@ -50,7 +50,7 @@ class LinkCut implements Fault {
     this.name = spec.kind;
     this.means = `userspace proxies: links (${lungsOf(spec)}) ${spec.how === 'drop' ? 'go silent' : 'are reset'}`;
     this.#how = spec.how;
-    this.#demand = (link) => (coversPort(spec, link.lung) ? conditionOf(spec, link) : null);
+    this.#demand = (link) => (coversPort(spec, link.lung) ? selectCondition(spec, link) : null);
     this.#links = links;
   }
 
@@ -131,7 +131,7 @@ class LinkCut implements Fault {
 }
 
 /** A node with a grudge receives nothing from the other one, no matter which dialled. A reset affects both. */
-function conditionOf({ grudges: held, how }: CutSpec, { from, to }: Link): LinkCondition | null {
+function selectCondition({ grudges: held, how }: CutSpec, { from, to }: Link): LinkCondition | null {
   const dialler = dropsPacketsFrom(held, from, to);
   const target = dropsPacketsFrom(held, to, from);
   if (!dialler && !target) return null;

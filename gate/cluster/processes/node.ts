@@ -103,7 +103,7 @@ export class ProcessNode implements LatticeNode {
     return { state: this.#state, life: this.pid?.toString() ?? null };
   }
 
-  ask(limitMs: number): Promise<PortReaction> {
+  probe(limitMs: number): Promise<PortReaction> {
     return ask(this.url, limitMs);
   }
 
@@ -186,14 +186,14 @@ export class ProcessNode implements LatticeNode {
     return { launchedAt, from, to: this.url };
   }
 
-  async hog(count: number): Promise<CpuHogs> {
+  async startCpuHogs(count: number): Promise<CpuHogs> {
     const busy = Array.from({ length: count }, () => spawnBusy(HOG_SECONDS_MAX * 1_000));
     const alive = (): readonly number[] =>
       busy
         .filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null)
         .flatMap(({ pid }) => pid ?? []);
     return {
-      alive: async () => alive().length,
+      countAlive: async () => alive().length,
       cpuMs: async () => {
         const used = await Promise.all(alive().map(processorMs));
         return used.reduce((sum, ms) => sum + ms, 0);
@@ -208,7 +208,7 @@ export class ProcessNode implements LatticeNode {
     };
   }
 
-  async onState(script: string): Promise<string> {
+  async runInStateDirectory(script: string): Promise<string> {
     const { stdout } = await promisify(execFile)('bash', ['-ec', script], { cwd: this.stateDirectory });
     return stdout.trim();
   }

@@ -18,7 +18,7 @@ async function startClusterOn(platform: NodeJS.Platform) {
 afterEach(() => cluster.close());
 
 it('refuses the faults that need SIGSTOP, bash or /proc on Windows', async () => {
-  const { supports } = await startClusterOn('win32');
+  const { findUnsupportedReason: supports } = await startClusterOn('win32');
   expect(supports({ kind: 'freeze', nodes })).toMatch(/cannot freeze processes/);
   expect(supports({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toMatch(/on Windows/);
   expect(supports({ kind: 'failpoint', nodes })).toMatch(/on Windows/);
@@ -33,7 +33,7 @@ it('lets a node shut down on Windows', async () => {
 });
 
 it('refuses the fault that needs /proc on macOS', async () => {
-  const { supports } = await startClusterOn('darwin');
+  const { findUnsupportedReason: supports } = await startClusterOn('darwin');
   expect(supports({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
   expect(supports({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toBeNull();
 });

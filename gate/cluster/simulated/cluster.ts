@@ -30,7 +30,7 @@ import { networkOf } from './network.ts';
 import { nameOf, Oracle } from './oracle.ts';
 import { VirtualTime } from './time.ts';
 
-export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId' | 'died' | 'limitsSeed'> {
+export interface SimulatedOptions extends Pick<LatticeOptions, 'nodes' | 'runId' | 'onDeath' | 'limitsSeed'> {
   readonly seed: number;
 }
 
@@ -55,7 +55,7 @@ export class SimulatedCluster implements LatticeCluster {
   readonly #passing: Promise<Error | null>;
   #dropped = 0;
 
-  constructor({ nodes, runId, seed, limitsSeed, died = () => {} }: SimulatedOptions) {
+  constructor({ nodes, runId, seed, limitsSeed, onDeath: died = () => {} }: SimulatedOptions) {
     this.runId = runId;
     this.simulation = new World({ seed, ...WORLD_DEFAULTS });
     this.rules = new Faults(nodes);

@@ -35,7 +35,7 @@ export function networkOf(simulator: Simulator): Network {
   return {
     cut: (spec) => ruleFault(spec, cutRule(spec, simulator), simulator),
     delay: (spec) => ruleFault(spec, delayRule(spec, simulator), simulator),
-    whyNot: ({ jitterMs = 0 }) =>
+    findUnsupportedReason: ({ jitterMs = 0 }) =>
       jitterMs === 0 ? null : 'simulated links have their own jitter; use jitterMs 0',
   };
 }

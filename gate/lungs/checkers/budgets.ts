@@ -53,7 +53,7 @@ class Budgets implements CheckerState {
       this.#measured.push({ ...op.value, budgetMs: op.value.budgetMs, at: op.time });
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const all = this.#measured;
     const strict = all.filter(({ isStrict }) => isStrict === true && !this.#reachability.isSimulated);
     const kinds = [...Map.groupBy(strict, ({ what }) => getSeriesName(what)).values()];

@@ -60,7 +60,7 @@ class Carried implements CheckerState {
       this.#seen.set(op.value, (this.#seen.get(op.value) ?? new Map<string, number>()).set(op.node, op.time));
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const periods = this.#reachability.periods(0, this.#watchedUntil);
     const { arrivalLimitMs, recoveryLimitMs } = this.#reachability;
     const windows = this.#reachability.faults.all;

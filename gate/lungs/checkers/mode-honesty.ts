@@ -65,7 +65,7 @@ class ModeHonesty implements CheckerState {
     if (LAB_EVENTS.mark.is(op) && op.value === 'steady') this.#steadyAt ??= op.time;
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     if (this.#steadyAt === null) return createUnknownFinding('the cluster never reached a steady state');
     const periods = this.#reachability.periods(this.#steadyAt, this.#endedAt);
     const reports = new Map(this.#nodes.map((node) => [node, this.#reportsOf(node)]));

@@ -29,7 +29,7 @@ export function probed(name: string, claim: string, promise: PromiseId): Checker
       const probes: Asked[] = [];
       return {
         add: (op) => void (OBSERVED.probe.is(op) && op.value.check === name && probes.push(op)),
-        verdict: () => {
+        evaluate: () => {
           const unexpected = probes.filter(
             ({ value: { wanted, found } }) => found === null || !wanted.includes(found),
           );

@@ -63,7 +63,7 @@ function ofTraffic(judge: (captures: readonly Capture[]) => Finding): Checker['b
     return {
       add: (op) =>
         void (OBSERVED.traffic.is(op) && captures.push({ ...op.value, node: op.node, at: op.time })),
-      verdict: () => {
+      evaluate: () => {
         const modes = new Set(['P2P', ...captures.map(({ mode }) => mode)]);
         const isCaptured = (mode: string): boolean =>
           captures.some((one) => one.mode === mode && one.captured !== null);

@@ -74,7 +74,7 @@ class Availability implements CheckerState {
     else this.#hasRead = true;
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const answerMs = limitMs(BUDGETS_MS.answer, this.#backend, this.#nodeCount);
     const longest = { reads: 0, writes: 0 };
     const violations: Violation[] = [];

@@ -42,7 +42,7 @@ class Convergence implements CheckerState {
     this.#values = [];
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const finals = [...this.#finals.values()];
     const differ = (part: 'root' | 'values'): boolean => new Set(finals.map((one) => one[part])).size > 1;
     const isUnlike = differ('values') || (differ('root') && !this.#marks.has('converged'));

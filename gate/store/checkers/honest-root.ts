@@ -39,7 +39,7 @@ class HonestRoot implements CheckerState {
     if (OBSERVED.final.is(op)) this.#judge(op);
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     return requireCoverage(
       createFinding(this.#violations, `roots of up to ${this.#keys} keys recomputed`),
       [this.#unread.size === 0, `no final read of ${[...this.#unread].join(', ')}`],

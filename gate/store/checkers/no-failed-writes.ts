@@ -33,7 +33,7 @@ class NoFailedWrites implements CheckerState {
       });
   }
 
-  verdict(): Finding {
+  evaluate(): Finding {
     const detail = `${this.#succeeded} writes succeeded`;
     return this.#succeeded < WRITES_MIN && this.#failed.length === 0
       ? createUnknownFinding(detail)

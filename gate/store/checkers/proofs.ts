@@ -37,7 +37,7 @@ export const proofs: Checker = {
             node,
           });
       },
-      verdict: () =>
+      evaluate: () =>
         requireCoverage(
           createFinding(
             violations,

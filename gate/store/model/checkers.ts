@@ -12,7 +12,7 @@ export const MODEL_CHECKERS: readonly Checker[] = (Object.keys(PROPERTIES) as Pr
   needsRealNodes: name === 'watch',
   begin: (_nodes, share) => {
     const model = share(StoreModel);
-    return { add: () => {}, verdict: () => findingOf(name, model) };
+    return { add: () => {}, evaluate: () => findingOf(name, model) };
   },
 }));
 

@@ -499,7 +499,7 @@ function resultsOf(tell: Tell) {
   tell(story);
   const checking = new CheckerSet(MODEL_CHECKERS, NODES);
   for (const op of story.inOrder()) checking.add(op);
-  return checking.verdicts();
+  return checking.evaluate();
 }
 
 function hit(

@@ -240,7 +240,7 @@ export async function demandCheap(node: RealNode, cpuMs: number): Promise<void> 
 /** Stops the node, copies its state directory and restarts it. The copy must be small enough for a command line. */
 export async function copyOf(node: RealNode): Promise<string> {
   await node.stop();
-  const copy = await node.onState('tar czf - . | base64');
+  const copy = await node.runInStateDirectory('tar czf - . | base64');
   await node.start();
   return copy;
 }
@@ -248,8 +248,8 @@ export async function copyOf(node: RealNode): Promise<string> {
 /** Stops the node and replaces its state directory. @param copy null: leaves the directory empty */
 export async function replaceState(node: RealNode, copy: string | null): Promise<void> {
   await node.stop();
-  await node.onState('find . -mindepth 1 -delete');
-  if (copy !== null) await node.onState(`base64 -d <<< '${copy}' | tar xzf -`);
+  await node.runInStateDirectory('find . -mindepth 1 -delete');
+  if (copy !== null) await node.runInStateDirectory(`base64 -d <<< '${copy}' | tar xzf -`);
 }
 
 function pathOf(key: string): string {

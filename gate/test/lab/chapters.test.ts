@@ -31,7 +31,7 @@ const noKills: Checker = {
           op.value.spec.kind === 'kill' &&
           kills.push({ what: 'a kill', at: op.time, node: null })
         ),
-      verdict: () => createFinding(kills, 'seen'),
+      evaluate: () => createFinding(kills, 'seen'),
     };
   },
 };
@@ -39,7 +39,7 @@ const timeless: Checker = {
   ...noKills,
   begin: () => ({
     add: () => undefined,
-    verdict: () => createFinding([{ what: 'a kill', at: null, node: null }], 'seen'),
+    evaluate: () => createFinding([{ what: 'a kill', at: null, node: null }], 'seen'),
   }),
 };
 const CLAIMED = { 'no-kills': true } as const;
@@ -150,10 +150,14 @@ function targetOf(chapters: readonly Scenario[]): Target {
     workloads: [
       ...LATTICE.workloads.map((workload) => ({
         ...workload,
-        checkers: () => workload.checkers({}).filter(({ name }) => name === 'convergence'),
+        createCheckers: () => workload.createCheckers({}).filter(({ name }) => name === 'convergence'),
       })),
-      { name: 'timeless', checkers: (claims) => ('timeless' in claims ? [timeless] : []), open: () => null },
-      { name: 'more', checkers: (claims) => ('no-kills' in claims ? [noKills] : []), open: () => null },
+      {
+        name: 'timeless',
+        createCheckers: (claims) => ('timeless' in claims ? [timeless] : []),
+        open: () => null,
+      },
+      { name: 'more', createCheckers: (claims) => ('no-kills' in claims ? [noKills] : []), open: () => null },
     ],
     gate: chapters.map((scenario) => ({ scenario, cluster: 'shared' })),
     scenarios: new Map(chapters.map((scenario) => [scenario.name, scenario])),

@@ -135,20 +135,20 @@ async function verifiedPack(directory: string, packed: Parameters<typeof writePa
 function targetOf(breaks: readonly string[]): Target {
   const cluster = { nodes: [], close: async () => ({ leftovers: [], removed: 0 }) } as unknown as Cluster;
   const recover = async (lab: RunContext, from: number): Promise<void> =>
-    lab.measured({ what: recoveryFrom(0), from, ms: 1, budgetMs: null, round: 0 });
+    lab.recordMeasurement({ what: recoveryFrom(0), from, ms: 1, budgetMs: null, round: 0 });
   return {
     name: 'db',
     faults: [],
     properties: [],
-    layout: () => ({ nodes: ['db-1'], servers: ['db-1'], services: new Map(), ports: [] }),
+    createLayout: () => ({ nodes: ['db-1'], servers: ['db-1'], services: new Map(), ports: [] }),
     workloads: ANY_TARGET.workloads.map((one, i) => ({
       ...one,
       open: (lab) => (i === 0 ? { recover: (from) => recover(lab, from) } : null),
     })),
     gate: [{ scenario: createScenario('calm') }, { scenario: createScenario('crash'), breaks }],
     parse: () => createScenario('calm'),
-    environment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
-    open: async ({ schedule, died }) => {
+    describeEnvironment: async () => ({ ...sampleResults().environment, engine: 'Docker' }),
+    open: async ({ schedule, onDeath: died }) => {
       if (schedule.seed === 'crash'.length) died({ node: 'db-1', exitCode: 1, said: '' });
       return { cluster, images: [] };
     },

@@ -36,20 +36,21 @@ interface Played {
 
 async function played(
   steps: readonly ScheduledStep[],
-  faultOf: (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec) => Fault = (real, spec) => real.fault(spec),
-  { leader, ...more }: WorkloadClients & Pick<Cluster, 'leader'> = {},
+  faultOf: (real: Pick<OpenedCluster, 'createFault'>, spec: FaultSpec) => Fault = (real, spec) =>
+    real.createFault(spec),
+  { findLeader: leader, ...more }: WorkloadClients & Pick<Cluster, 'findLeader'> = {},
 ): Promise<Played> {
   const cluster = withFaults(startSimulatedCluster({ nodes: 3, runId: 'test', seed: 4 }));
-  const real = { fault: cluster.fault.bind(cluster), time: cluster.time };
-  cluster.fault = (spec) => faultOf(real, spec);
+  const real = { createFault: cluster.createFault.bind(cluster), time: cluster.time };
+  cluster.createFault = (spec) => faultOf(real, spec);
   const { time } = cluster;
   const history = new History(null);
-  history.goBy(time);
+  history.useClock(time);
   const lines: Op[] = [];
   const proofs: Played['proofs'][number][] = [];
   history.listen((op) => lines.push(op));
   const lab = {
-    cluster: Object.assign(cluster, leader && { leader }),
+    cluster: Object.assign(cluster, leader && { findLeader: leader }),
     faults: cluster,
     secrets: new Secrets(),
     history,
@@ -57,8 +58,8 @@ async function played(
     random: seeded(7),
     signal: new AbortController().signal,
     progress: () => {},
-    measured: () => {},
-    proof: (what: string, evidence: Evidence) => proofs.push({ what, evidence }),
+    recordMeasurement: () => {},
+    recordProof: (what: string, evidence: Evidence) => proofs.push({ what, evidence }),
   };
   const clients = [...LATTICE.workloads.flatMap((one) => one.open(lab, scheduleOf(steps)) ?? []), more];
   try {
@@ -91,13 +92,13 @@ describe('a schedule is played', () => {
     ]);
     const checking = new CheckerSet([honestRoot, limits], NODES);
     for (const op of lines) checking.add(op);
-    expect(checking.verdicts().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
+    expect(checking.evaluate().map(({ verdict }) => verdict)).toEqual(['pass', 'pass']);
   });
 
   it('to its end also where a fault fails: that one is unproven, the others are not', async () => {
     let injections = 0;
-    const failsOnce = (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec): Fault => {
-      const fault = asPlain(real.fault(spec));
+    const failsOnce = (real: Pick<OpenedCluster, 'createFault'>, spec: FaultSpec): Fault => {
+      const fault = asPlain(real.createFault(spec));
       return {
         ...fault,
         inject: async () => {
@@ -121,8 +122,8 @@ describe('a schedule is played', () => {
   });
 
   it('in its order, also if an injection takes longer than planned', async () => {
-    const slowOnNode1 = (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec): Fault => {
-      const fault = asPlain(real.fault(spec));
+    const slowOnNode1 = (real: Pick<OpenedCluster, 'createFault'>, spec: FaultSpec): Fault => {
+      const fault = asPlain(real.createFault(spec));
       const inject = async () => {
         if (spec.nodes?.includes('node1') === true) await (real as { readonly time?: Time }).time?.wait(700);
         return fault.inject();
@@ -161,7 +162,7 @@ describe('a schedule is played', () => {
     const leaders = ['node3', 'node1'];
     const leader = async (): Promise<string> => leaders.shift() ?? '';
     const { lines } = await played([{ ...kill(0, 500, 1_000), leader: 'node1' }, follower], undefined, {
-      leader,
+      findLeader: leader,
     });
     const killed = lines.flatMap((op) =>
       FAULT_EVENT.is(op) && op.value.phase === 'begun' ? op.value.nodes : [],
@@ -172,15 +173,15 @@ describe('a schedule is played', () => {
   it('with a fault in force until the clients and the steps within it are done', async () => {
     const spec = { kind: 'partition', grudges: isolate(NODES, 'node1'), how: 'drop' } as const;
     const cut: ScheduledStep = { id: 0, at: 0, holdMs: 2_000, do: 'fault', spec };
-    const watch: WorkloadClients['watch'] = ({ id }) => ({ inForce: ({ hold }) => hold(id === 1 ? 10 : 1) });
+    const watch: WorkloadClients['watch'] = ({ id }) => ({ onActive: ({ hold }) => hold(id === 1 ? 10 : 1) });
     const { lines } = await played([cut, kill(1, 500, 1_000)], undefined, { watch });
     const order = phases(lines);
     expect(order.indexOf('#0 lifting')).toBeGreaterThan(order.indexOf('#1 gone'));
   });
 
   it('until a node does not start again, which is its failure', async () => {
-    const neverStarts = (real: Pick<OpenedCluster, 'fault'>, spec: FaultSpec): Fault => ({
-      ...asPlain(real.fault(spec)),
+    const neverStarts = (real: Pick<OpenedCluster, 'createFault'>, spec: FaultSpec): Fault => ({
+      ...asPlain(real.createFault(spec)),
       lift: () => Promise.reject(new NodeStartError('node1', 'it ended', '')),
     });
     await expect(played([kill(0, 500, 1_000)], neverStarts)).rejects.toThrow(LimitExceededError);

@@ -28,14 +28,17 @@ describe('a run that the lab cannot finish', () => {
   const recover = (): Promise<void> => Promise.reject(new FaultError('the lab is in trouble'));
   const troubled = (...checkers: readonly Checker[]): Target => ({
     ...LATTICE,
-    workloads: [...LATTICE.workloads, { name: 'more', checkers: () => checkers, open: () => ({ recover }) }],
+    workloads: [
+      ...LATTICE.workloads,
+      { name: 'more', createCheckers: () => checkers, open: () => ({ recover }) },
+    ],
   });
   const broken: Checker = {
     name: 'broken',
     claim: 'it holds',
     begin: () => ({
       add: () => undefined,
-      verdict: () => createFinding([{ what: 'no', at: 1, node: null }], ''),
+      evaluate: () => createFinding([{ what: 'no', at: 1, node: null }], ''),
     }),
   };
 

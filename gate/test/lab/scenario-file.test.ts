@@ -164,11 +164,11 @@ function withStep(step: string): Scenario {
 
 function scheduleOf(scenario: Scenario): Schedule {
   return scenario.schedule({
-    layout: LATTICE_SCHEMA.layout(5),
+    layout: LATTICE_SCHEMA.createLayout(5),
     seed: 1,
     rounds: 1,
     durationMs: null,
-    supports: () => null,
+    findUnsupportedReason: () => null,
   });
 }
 

@@ -20,7 +20,7 @@ const neverKilled: Checker = {
       add: (op) => {
         if (FAULT_EVENT.is(op) && op.value.phase === 'begun' && op.value.nodes.includes('node2')) killed += 1;
       },
-      verdict: () =>
+      evaluate: () =>
         createFinding(
           Array.from({ length: killed }, () => ({ what: 'killed', at: null, node: 'node2' })),
           '',
@@ -44,7 +44,7 @@ it('a failed run becomes the one fault that fails it', async () => {
         ...LATTICE,
         workloads: LATTICE.workloads.map((one, i) => ({
           ...one,
-          checkers: () => (i === 0 ? [neverKilled] : []),
+          createCheckers: () => (i === 0 ? [neverKilled] : []),
         })),
       },
       scenario: { name: 'three-steps', says: '', claims: {}, exceptions: {}, schedule: () => schedule },

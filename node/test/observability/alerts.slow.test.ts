@@ -57,7 +57,7 @@ needs(checkProgram('prometheus'), checkProgram('prometheus-alertmanager')).descr
     });
 
     it('tell that a node works on its second lung, and when it is back', async () => {
-      const cut = cluster.fault({
+      const cut = cluster.createFault({
         kind: 'partition',
         grudges: isolate(
           cluster.nodes.map(({ name }) => name),

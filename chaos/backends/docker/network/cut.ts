@@ -2,7 +2,7 @@
 import type { CutSpec } from '../../../core/cluster.ts';
 import { portsInWords } from '../../../core/fault-spec.ts';
 import { dropsPacketsFrom } from '../../../core/grudges.ts';
-import type { RuledNode, Standing } from '../network-rules.ts';
+import type { RuledNode, NodeRuleState } from '../network-rules.ts';
 import { addressesOf } from '../network-rules.ts';
 import { OTHER_PORTS } from '../nft.ts';
 import { isBusy, pairsWith, portsOf } from './rule-fault.ts';
@@ -19,13 +19,13 @@ export function cutPlan(spec: CutSpec): RulePlan {
     kind: 'partition',
     means: `${how === 'drop' ? 'drop' : 'reject with tcp reset'} on arrival at ${portsInWords(spec)}`,
     cuts,
-    blockOf: (node, running) => {
+    findBlock: (node, running) => {
       const pairs = pairsWith(node, running, (other) =>
         drops(node, other) ? [...portsOf(spec, node, other), ...rest] : [],
       );
       return pairs.length === 0 ? null : { kind: 'pairs', how, pairs };
     },
-    reachOf: (from, to, port) => {
+    findExpectedReach: (from, to, port) => {
       if (!portsOf(spec, from, to).includes(port)) return null;
       // The target blocks the probe, or else the sender blocks the reply. In that case a reset goes only to the target.
       if (drops(to, from)) return [how === 'drop' ? 'silent' : 'refused'];
@@ -48,7 +48,7 @@ export function cutPlan(spec: CutSpec): RulePlan {
 }
 
 /** A pair counts as cut if either end has blocked a packet. The other end may have received nothing to block. */
-function countedPair(a: string, b: string, standings: readonly Standing[]): Counted {
+function countedPair(a: string, b: string, standings: readonly NodeRuleState[]): Counted {
   const stoppedAt = (at: string, from: string): number =>
     standings.find(({ node }) => node.name === at)?.stopped.from.get(from) ?? 0;
   const [there, back] = [stoppedAt(a, b), stoppedAt(b, a)];

@@ -9,8 +9,8 @@ export function dnsPlan({ nodes: names }: NodesSpec): RulePlan {
   return {
     kind: 'dns',
     means: `drop every answer of the resolver at ${names.join(', ')}`,
-    blockOf: ({ name }) => (names.includes(name) ? { kind: 'dns' } : null),
-    reachOf: () => null,
+    findBlock: ({ name }) => (names.includes(name) ? { kind: 'dns' } : null),
+    findExpectedReach: () => null,
     measured: (rules) => lookUps(rules, names, false),
     healed: (rules) => lookUps(rules, names, true),
   };

@@ -1,7 +1,7 @@
 /** The capability `loss`: nftables drops packets at random, and counts all and the dropped ones. */
 import type { LossSpec } from '../../../core/cluster.ts';
 import { portsInWords } from '../../../core/fault-spec.ts';
-import type { RuledNode, Standing } from '../network-rules.ts';
+import type { RuledNode, NodeRuleState } from '../network-rules.ts';
 import { isBusy, pairsWith, portsOf } from './rule-fault.ts';
 import type { Counted, RulePlan } from './rule-plan.ts';
 
@@ -18,13 +18,13 @@ export function lossPlan(spec: LossSpec): RulePlan {
   return {
     kind: 'loss',
     means: `drop ${percent} % of the packets on ${portsInWords(spec)} at random at ${names.join(', ')}`,
-    blockOf: (node, running) => {
+    findBlock: (node, running) => {
       const pairs = names.includes(node.name)
         ? pairsWith(node, running, (other) => portsOf(spec, node, other))
         : [];
       return pairs.length === 0 ? null : { kind: 'loss', pairs, percent };
     },
-    reachOf: (from, to, port) =>
+    findExpectedReach: (from, to, port) =>
       isBetween(from, to) && portsOf(spec, from, to).includes(port) ? ['open', 'silent'] : null,
     traffic: {
       isBetween: (a, b) => isBetween(a, b) && isBusy(spec, a, b),
@@ -35,7 +35,7 @@ export function lossPlan(spec: LossSpec): RulePlan {
   };
 }
 
-function countedLoss(percent: number, { node, stopped: { rules } }: Standing): Counted {
+function countedLoss(percent: number, { node, stopped: { rules } }: NodeRuleState): Counted {
   const [seen = 0, lost = 0] = rules;
   const share = percent / 100;
   const slack = DEVIATIONS_MAX * Math.sqrt(seen * share * (1 - share));

@@ -6,12 +6,12 @@ import type { DelaySpec, LinkFault } from '../../../core/cluster.ts';
 import { coversPort, portsInWords } from '../../../core/fault-spec.ts';
 import type { EvidenceCheck } from '../../../core/fault.ts';
 import { TEST } from '../../../core/link.ts';
-import type { LinkCondition, ConditionOf, LinkEnds } from '../../../core/link.ts';
+import type { LinkCondition, LinkConditionSelector, LinkEnds } from '../../../core/link.ts';
 import { isTcp } from '../../../core/util/port.ts';
 import type { TcpProxy } from '../../proxy/proxy.ts';
 import type { Route } from '../../proxy/remote-proxy.ts';
 import { addressesOf, portsAt } from '../network-rules.ts';
-import type { Demand, RuledNode } from '../network-rules.ts';
+import type { RuleRequirement, RuledNode } from '../network-rules.ts';
 import type { Block } from '../nft.ts';
 import { isBusy } from './rule-fault.ts';
 import type { Proxied, RulePlan } from './rule-plan.ts';
@@ -22,26 +22,26 @@ export interface StableEndpoint {
   readonly role: string;
   readonly proxy: TcpProxy;
   /** Its node is one of several that serve clients. These must still reach it in a partition, to see what it says. */
-  readonly isOfReplica: boolean;
+  readonly isPerReplica: boolean;
 }
 
 /** Where the proxy listens in a container: below the ephemeral ports, and above those of most services. */
 const PROXY_PORT_MIN = 31_000;
 
 /** Keeps an idle proxy in front of these nodes, so that a later fault finds their connections in it. */
-export function standingProxies(isMeant: (node: RuledNode) => boolean): Demand {
+export function standingProxies(isMeant: (node: RuledNode) => boolean): RuleRequirement {
   const idle = (): readonly Path[] => [{ id: '', sources: [], condition: {} }];
-  return { blockOf: (node) => (isMeant(node) ? blockOf(node, idle) : null), reachOf: () => null };
+  return { findBlock: (node) => (isMeant(node) ? blockOf(node, idle) : null), findExpectedReach: () => null };
 }
 
 export function linkPlan(
   { kind, means, hitsMin = 1 }: LinkFault,
-  conditionOf: ConditionOf,
+  selectCondition: LinkConditionSelector,
   endpoints: readonly StableEndpoint[],
 ): RulePlan & { readonly proxied: Proxied } {
   let hits = 0;
   const counting = (link: LinkEnds): readonly LinkCondition[] => {
-    const condition = conditionOf(link);
+    const condition = selectCondition(link);
     const hit = (): void => ((hits += 1), condition?.hit?.());
     return condition === null ? [] : [{ ...condition, hit }];
   };
@@ -57,7 +57,7 @@ export function linkPlan(
   return {
     kind,
     means,
-    blockOf: (node, running) =>
+    findBlock: (node, running) =>
       blockOf(node, (role) =>
         running
           .filter((from) => from !== node && addressesOf(from, node).length > 0)
@@ -69,7 +69,7 @@ export function linkPlan(
             })),
           ),
       ),
-    reachOf: () => null,
+    findExpectedReach: () => null,
     proxied: { isAll: true, impose, hits: () => (hits < hitsMin ? 0 : hits) },
     traffic: { isBetween: () => true, hitsAt: () => 0 },
   };
@@ -84,11 +84,11 @@ export function delayPlan(
   const { kind, nodes, ms, jitterMs } = spec;
   const slowEnds = (...ends: readonly string[]): number => ends.filter((name) => nodes.includes(name)).length;
   const means = `proxies delay the links of ${nodes.join(', ')} (${portsInWords(spec)}) by ${ms} ± ${jitterMs} ms`;
-  const conditionOf: ConditionOf = ({ from, to, role }) => {
+  const selectCondition: LinkConditionSelector = ({ from, to, role }) => {
     const ends = coversPort(spec, role) ? slowEnds(from, to) : 0;
     return ends === 0 ? null : { latencyMs: ms * ends, jitterMs: jitterMs * ends };
   };
-  const plan = linkPlan({ kind, means }, conditionOf, endpoints);
+  const plan = linkPlan({ kind, means }, selectCondition, endpoints);
   if (measure === null) return plan;
   return {
     ...plan,

@@ -2,13 +2,13 @@
  * Faults of the container cluster that are made of nftables rules in the nodes' namespaces. The evidence is the table
  * as read back, the kernel's counters, and the matrix of probes before, during and after.
  */
-import type { OnPorts } from '../../../core/fault-spec.ts';
+import type { PortSelection } from '../../../core/fault-spec.ts';
 import { coversPort } from '../../../core/fault-spec.ts';
 import { createEvidence } from '../../../core/fault.ts';
 import type { EvidenceCheck, Evidence, EvidenceOptions, Fault, InjectionTimes } from '../../../core/fault.ts';
 import { poll } from '../../../core/util/poll.ts';
 import { addressesOf, Lives, portsAt } from '../network-rules.ts';
-import type { NetworkRules, RuledNode, Standing } from '../network-rules.ts';
+import type { NetworkRules, RuledNode, NodeRuleState } from '../network-rules.ts';
 import { ruleCountOf } from '../nft.ts';
 import type { Block, Pair } from '../nft.ts';
 import type { Port } from '../../../core/util/port.ts';
@@ -61,7 +61,7 @@ export class RuleFault implements Fault {
       ...this.#before,
       ...this.#ownTraffic,
       ...standings.map(inForce),
-      ...this.#rules.historyOf(this.#plan),
+      ...this.#rules.getPastChecks(this.#plan),
     ];
     if (standings.length === 0 && this.#liftFromEndpoints === null)
       checks.push({ claim: 'the rules are loaded on at least one node', holds: false });
@@ -121,7 +121,7 @@ export class RuleFault implements Fault {
       : [{ claim: `the fault hit the target's own traffic ${hits} times`, holds: hits > 0 }];
   }
 
-  #counted(standings: readonly Standing[]): readonly Counted[] {
+  #counted(standings: readonly NodeRuleState[]): readonly Counted[] {
     return this.#plan.counted?.(this.#rules, standings) ?? [];
   }
 
@@ -134,18 +134,19 @@ export class RuleFault implements Fault {
     when: 'before' | 'during' | 'after',
     { probes }: EvidenceOptions,
   ): Promise<readonly EvidenceCheck[]> {
-    const found = probes === false || this.#plan.proxied?.isAll === true ? null : await this.#rules.matrix();
+    const found =
+      probes === false || this.#plan.proxied?.isAll === true ? null : await this.#rules.checkProbeMatrix();
     return found === null ? [] : [{ ...found, claim: `${when}: ${found.claim}` }];
   }
 }
 
 /** The ports that the fault covers, of those on which these nodes listen. */
-export function portsOf(spec: OnPorts, ...nodes: readonly RuledNode[]): readonly Port[] {
+export function portsOf(spec: PortSelection, ...nodes: readonly RuledNode[]): readonly Port[] {
   return [...new Set(nodes.flatMap(portsAt).flatMap(([role, port]) => (coversPort(spec, role) ? port : [])))];
 }
 
 /** Whether the two share a network, and the fault covers more than idle ports. */
-export function isBusy(spec: OnPorts, a: RuledNode, b: RuledNode): boolean {
+export function isBusy(spec: PortSelection, a: RuledNode, b: RuledNode): boolean {
   const isIdle = spec.ports?.every((role) => a.idlePorts?.includes(role) === true) ?? false;
   return !isIdle && addressesOf(a, b).length > 0;
 }
@@ -168,7 +169,7 @@ function keyOf({ of }: Counted): string {
 }
 
 /** Checks that the kernel has the rendered rules, and that they cover every peer that they must cover now. */
-function inForce({ node, block, rendered, listing }: Standing): EvidenceCheck {
+function inForce({ node, block, rendered, listing }: NodeRuleState): EvidenceCheck {
   const has = listing === null ? '' : namesOf(listing.pairs);
   const present = new Set(has.split(' '));
   return {

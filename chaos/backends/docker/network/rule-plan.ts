@@ -1,9 +1,9 @@
 /** Describes a fault as nftables rules. ./rule-fault.ts turns the description into a `Fault`. */
 import type { EvidenceCheck } from '../../../core/fault.ts';
-import type { Demand, NetworkRules, RuledNode, Standing } from '../network-rules.ts';
+import type { RuleRequirement, NetworkRules, RuledNode, NodeRuleState } from '../network-rules.ts';
 
 /** What a fault demands of the namespaces, and how it is proven beyond the rules themselves. */
-export interface RulePlan extends Demand {
+export interface RulePlan extends RuleRequirement {
   readonly kind: string;
   readonly means: string;
   /** Absent if the fault need not hit any traffic. */
@@ -11,8 +11,8 @@ export interface RulePlan extends Demand {
   /** the part of the fault that proxies perform */
   readonly proxied?: Proxied;
   /** Checks of the kernel's and the proxies' counters. */
-  counted?(rules: NetworkRules, standings: readonly Standing[]): readonly Counted[];
-  measured?(rules: NetworkRules, standings: readonly Standing[]): Promise<readonly EvidenceCheck[]>;
+  counted?(rules: NetworkRules, standings: readonly NodeRuleState[]): readonly Counted[];
+  measured?(rules: NetworkRules, standings: readonly NodeRuleState[]): Promise<readonly EvidenceCheck[]>;
   /** How often the lab dials if nothing was counted. Default 0: the measurements cause enough traffic. */
   readonly dials?: number;
   /** further checks after the fault is lifted */
@@ -32,7 +32,7 @@ export interface Proxied {
 interface Traffic {
   /** whether the fault lies between the two, on a port that is never idle for long */
   isBetween(a: RuledNode, b: RuledNode): boolean;
-  hitsAt(standing: Standing): number;
+  hitsAt(standing: NodeRuleState): number;
 }
 
 /** A check that rests on counters. */
