@@ -32,10 +32,6 @@ export interface LatticeNode extends ClusterNode {
 export interface StartReport {
   /** its process was created */
   readonly launchedAt: number;
-  /** it first answered `/health` */
-  readonly answersAt: number;
-  /** its API first answered, so its state was loaded */
-  readonly servesAt: number;
 }
 
 export interface LatticeOptions extends ClusterOptions {

@@ -2,33 +2,30 @@
 import { LatticeClient } from './client.ts';
 import { START_ANSWER_LIMIT_MS } from './ask-node.ts';
 import { poll } from '../util/poll.ts';
-import type { StartReport } from './cluster.ts';
 
 export interface StartWatch {
   readonly url: () => string;
   readonly apiToken: string | null;
   /** called between two requests; a string ends the watch */
   readonly over: () => Promise<string | null>;
-  /** also the measurement error of a start time */
   readonly everyMs: number;
   readonly budgetMs: number;
 }
 
-interface Serving extends Omit<StartReport, 'launchedAt'> {
+interface Serving {
   /** of the shared volume; null: it has a directory of its own */
   readonly slot: number | null;
 }
 
-/** @returns when the node first answered and first served, or the string from `over`, or null on a timeout */
+/** @returns the node's slot as soon as it serves, or the string from `over`, or null on a timeout */
 export async function watchStart(watch: StartWatch): Promise<Serving | string | null> {
   const client = new LatticeClient(watch.url, watch.apiToken, { timeoutMs: START_ANSWER_LIMIT_MS });
-  let answersAt: number | null = null;
+  let isHealthy = false;
   try {
     return await poll(async () => {
-      if (answersAt === null && (await client.isHealthy())) answersAt = Date.now();
-      const serving = answersAt === null ? null : await client.serving();
-      if (answersAt === null || serving === null) return watch.over();
-      return { answersAt, servesAt: Date.now(), slot: serving.slot ?? null };
+      isHealthy ||= await client.isHealthy();
+      const serving = isHealthy ? await client.serving() : null;
+      return serving === null ? watch.over() : { slot: serving.slot ?? null };
     }, watch);
   } finally {
     client.close();

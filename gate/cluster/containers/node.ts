@@ -47,7 +47,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
   #isWiped = false;
   /** `failed`: it ended before it served. That is a failed start, and no death. */
   #phase: 'starting' | 'failed' | 'served' = 'starting';
-  #started: StartReport = { launchedAt: 0, answersAt: 0, servesAt: 0 };
+  #started: StartReport = { launchedAt: 0 };
   /** the last one that it had */
   #url = '';
 
@@ -124,7 +124,7 @@ export class LatticeContainer extends ContainerNode implements LatticeNode {
       throw new NodeStartError(this.name, reason, await this.logs());
     }
     this.#phase = 'served';
-    this.#started = { launchedAt: this.launchedAt, ...seen };
+    this.#started = { launchedAt: this.launchedAt };
     if (!this.#isPinned && !isAdopted) this.#noteSlot(seen.slot);
     await bank?.admitNewcomers(nodes);
     return this.#started;

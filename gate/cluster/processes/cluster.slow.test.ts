@@ -178,18 +178,13 @@ describe('the process cluster', () => {
     expect(() => cluster.createFault(absent)).toThrow(FaultUnsupportedError);
   });
 
-  needs(LINUX).it(
-    'tells when a node was launched, when it answered and served, and what it has cost',
-    async () => {
-      const launchedBefore = Date.now();
-      await node(1).stop();
-      const report = await node(1).start();
-      expect(report.launchedAt).toBeGreaterThanOrEqual(launchedBefore);
-      expect(report.answersAt).toBeGreaterThanOrEqual(report.launchedAt);
-      expect(report.servesAt).toBeGreaterThanOrEqual(report.answersAt);
-      expect(await node(1).cpuMs()).toBeGreaterThan(0);
-    },
-  );
+  needs(LINUX).it('reports when a node was launched, and how much processor time it has used', async () => {
+    const launchedBefore = Date.now();
+    await node(1).stop();
+    const report = await node(1).start();
+    expect(report.launchedAt).toBeGreaterThanOrEqual(launchedBefore);
+    expect(await node(1).cpuMs()).toBeGreaterThan(0);
+  });
 
   it('kills and starts again', async () => {
     const before = node(2).pid;

@@ -67,7 +67,7 @@ export class ProcessNode implements LatticeNode {
   #state: NodeState = 'stopped';
   /** true from a successful start until the node exits or the lab stops it */
   #serves = false;
-  #started: StartReport = { launchedAt: 0, answersAt: 0, servesAt: 0 };
+  #started: StartReport = { launchedAt: 0 };
 
   constructor(options: ProcessNodeOptions) {
     this.#options = options;
@@ -137,7 +137,7 @@ export class ProcessNode implements LatticeNode {
       budgetMs: START_BUDGET_MS,
     });
     if (typeof seen === 'object' && seen !== null) {
-      this.#started = { launchedAt, ...seen };
+      this.#started = { launchedAt };
       this.#serves = this.#child === child;
       await this.#options.onServing();
       return this.#started;

@@ -162,8 +162,7 @@ class SimulatedNode implements LatticeNode {
 
   async start(): Promise<StartReport> {
     if (!this.host.isUp) this.host.start();
-    const at = this.#time.epochMs();
-    return { launchedAt: at, answersAt: at, servesAt: at };
+    return { launchedAt: this.#time.epochMs() };
   }
 
   async kill(): Promise<number> {
