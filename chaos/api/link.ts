@@ -80,7 +80,7 @@ export class Link<Handle> {
     return this.#aimed({ lose: 'response' }, aim);
   }
 
-  /** @deprecated Use `loseResponse`. This name keeps tests that were written for 2.0 running. */
+  /** @deprecated Use `loseResponse`. This is its name in version 2.0. */
   loseAnswer(matcher: RequestMatcher = {}): Promise<Handle> {
     return this.loseResponse(matcher);
   }

@@ -11,11 +11,11 @@ const Module = z.object({
     properties: List,
     gate: List,
     workloads: List,
-    layout: Method,
+    createLayout: Method,
     parse: Method,
     open: Method,
-    environment: Method,
-  }),
+    describeEnvironment: Method,
+  } satisfies Partial<Record<keyof Target, z.ZodType>>),
 });
 
 export function isTargetModule(file: string): boolean {

@@ -120,7 +120,7 @@ export class Session implements Commands {
 
   run(given: readonly UncheckedStep[]): Promise<void> {
     const [steps, { nemesis }] = [this.#plan(given), this.#parts];
-    if (!nemesis.isIdle) throw new TypeError('heal all faults before play');
+    if (!nemesis.isIdle) throw new TypeError('heal all faults before you call run()');
     return this.#during(play(nemesis, steps));
   }
 
@@ -278,7 +278,7 @@ export class Session implements Commands {
   #plan(given: readonly UncheckedStep[]): Schedule['steps'] {
     if (this.#isFinishing)
       throw new TypeError('the lab has finished; inject faults before you check a claim');
-    if (given.length === 0) throw new TypeError('play needs at least one step');
+    if (given.length === 0) throw new TypeError('run() needs at least one step');
     return this.#parts.plan(given).map((step) => ({ ...step, id: this.#ids++ }));
   }
 

@@ -163,8 +163,8 @@ function standIns() {
   const cluster = {
     backend: 'processes',
     nodes,
-    supports: () => null,
-    fault,
+    findUnsupportedReason: () => null,
+    createFault: fault,
     describe,
   } as unknown as RealCluster;
   const history = new History(null);

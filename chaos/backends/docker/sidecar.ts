@@ -84,10 +84,10 @@ export class Sidecar {
    * Deletes a table and reads back that it is gone.
    * @returns when the lab heard of the deletion, ms since the epoch. Throws FaultError.
    */
-  async unload(readTable: string): Promise<number> {
-    await this.load(renderRemoval(readTable));
+  async unload(table: string): Promise<number> {
+    await this.load(renderRemoval(table));
     const at = Date.now();
-    await this.shell('tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"', readTable);
+    await this.shell('tables=$(nft list tables) && ! grep -xF "table inet $1" <<<"$tables"', table);
     return at;
   }
 
@@ -125,9 +125,9 @@ export class Sidecar {
 
   /** Whether the kernel has nft_socket. */
   matchesSockets(): Promise<boolean> {
-    const readTable =
+    const table =
       'table inet t { chain c { type filter hook prerouting priority 0; socket transparent 0; }; }';
-    return (this.#matchesSockets ??= this.shell('nft --check "$1"', readTable).then(
+    return (this.#matchesSockets ??= this.shell('nft --check "$1"', table).then(
       () => true,
       () => false,
     ));

@@ -188,7 +188,7 @@ async function gateOf(
     ...(name === undefined && { budgetsDescription: 'A missed budget may pass.' }),
     gate: [...left.keys()].map((scenario) => ({ scenario: { name: scenario }, breaks })),
     workloads: [],
-    environment: async () => NO_ENGINE,
+    describeEnvironment: async () => NO_ENGINE,
   } as unknown as Target;
   const { signal } = new AbortController();
   const { results, directory } = await runGateAndReport(

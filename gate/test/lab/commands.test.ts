@@ -44,7 +44,7 @@ replace('../../../chaos/compose/open.ts', () => ({
           ...schemaOf(fakeTarget(() => undefined)),
           name: 'shop',
           properties: [],
-          environment: async () => sampleResults().environment,
+          describeEnvironment: async () => sampleResults().environment,
           gate: [{ scenario }],
         },
 }));
