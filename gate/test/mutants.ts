@@ -304,7 +304,14 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'stops polling a member over HTTP after one poll has failed',
     promise: 'P4',
-    edits: [{ point: 'may-poll', code: (it) => `${it} if (detector.failures(id, 'http') > 0) return;` }],
+    // The bug keeps a flag of its own, because any request from the member resets the count of failures. That would
+    // repair the link after some heals, and leave nothing to find.
+    edits: [
+      {
+        point: 'may-poll',
+        code: (it) => `${it} if ((peer.hasFailed ||= detector.failures(id, 'http') > 0)) return;`,
+      },
+    ],
     scenario: 'halves',
     caughtBy: 'links-recover',
   },
