@@ -8,7 +8,14 @@ export { main } from './cli/main.ts';
 export { LimitExceededError, NotSteadyError, ScenarioUnsupportedError, type RunContext } from './core/lab.ts';
 export type { Run } from './core/run/results.ts';
 export type { RunOptions } from './core/run/run.ts';
-export type { GateEntry, ScenarioSummarizer, ScenarioSummary, Target } from './core/target.ts';
+export type {
+  GateEntry,
+  OpenedTarget,
+  OpenOptions,
+  ScenarioSummarizer,
+  ScenarioSummary,
+  Target,
+} from './core/target.ts';
 export { BadFileError, Duration as durationSchema } from './core/util/files.ts';
 export type { Time } from './core/util/time.ts';
 export { UsageError } from './core/util/usage-error.ts';
@@ -45,13 +52,14 @@ export {
 } from './core/nemesis/schedule.ts';
 export { readScenarioFile, toScenario } from './core/scenario/file.ts';
 export type { ScenarioSource } from './core/scenario/file.ts';
-export type { Scenario } from './core/scenario/scenario.ts';
+export type { Layout, Scenario } from './core/scenario/scenario.ts';
 export {
   defineScenario,
   type PlanContext,
   type PlannedStep,
   type StepBody,
 } from './core/scenario/scheduled.ts';
+export type { ExploreVariant, SweepVariant } from './core/search/variants.ts';
 export type { TargetSchema } from './core/scenario/target-schema.ts';
 export { drawRandomSteps } from './core/search/random-steps.ts';
 

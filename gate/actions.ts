@@ -101,7 +101,7 @@ export const actionsWorkload: TargetWorkload = {
       const missing = nodes.filter((node) => !names.includes(node)).join(', ');
       const members = context.members.filter(({ node }) => nodes.includes(node.name));
       return {
-        findUnsupportedReason:
+        unsupportedReason:
           missing === ''
             ? (own.findUnsupportedReason?.(context.cluster) ?? null)
             : `there is no ${missing}; the nodes are ${names.join(', ')}`,

@@ -67,7 +67,7 @@ export const swarmWorkload: TargetWorkload = {
         history.add(OBSERVED.swarm.op({ seeds: results.length, failed: told }));
       };
       return {
-        findUnsupportedReason: time instanceof VirtualTime ? null : 'it would starve real nodes',
+        unsupportedReason: time instanceof VirtualTime ? null : 'it would starve real nodes',
         perform,
       };
     },

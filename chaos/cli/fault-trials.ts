@@ -79,11 +79,15 @@ export async function tryFaults(
 
     for (const kind of BUILT_IN_FAULTS) {
       signal.throwIfAborted();
-      const { findUnsupportedReason: supports } = createInjector([kind], cluster);
+      const { findUnsupportedReason } = createInjector([kind], cluster);
       const examples = examplesOf([kind], LAYOUT).map(({ spec }) => spec);
-      const spec = examples.find((example) => supports(example) === null);
+      const spec = examples.find((example) => findUnsupportedReason(example) === null);
       if (spec === undefined) {
-        report({ what: kind.name, ok: false, detail: `unsupported: ${examples.map(supports).at(-1)}` });
+        report({
+          what: kind.name,
+          ok: false,
+          detail: `unsupported: ${examples.map(findUnsupportedReason).at(-1)}`,
+        });
         continue;
       }
 

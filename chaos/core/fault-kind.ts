@@ -67,7 +67,7 @@ export interface FaultFacts {
 
 export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): Injector {
   const names = (): readonly string[] => cluster.nodes.map(({ name }) => name);
-  const supports = (given: FaultSpec): string | null => {
+  const findUnsupportedReason = (given: FaultSpec): string | null => {
     const spec = validate(kinds, given);
     if (typeof spec === 'string') return spec;
     const missing = getNamedNodes(spec).filter((name) => !names().includes(name));
@@ -82,9 +82,9 @@ export function createInjector(kinds: readonly FaultKind[], cluster: Cluster): I
     );
   };
   return {
-    findUnsupportedReason: supports,
+    findUnsupportedReason,
     createFault: (spec) => {
-      const reason = supports(spec);
+      const reason = findUnsupportedReason(spec);
       if (reason !== null) throw new FaultUnsupportedError(`${spec.kind} is not supported here: ${reason}`);
       return kindOf(kinds, spec).create(parseSpec(kinds, spec), cluster);
     },

@@ -66,8 +66,8 @@ export interface WorkloadClients {
 }
 
 export interface Action {
-  /** why this cluster cannot play it; null: it can */
-  readonly findUnsupportedReason: string | null;
+  /** Why this cluster cannot perform the action, or null if it can. */
+  readonly unsupportedReason: string | null;
   /** Resolves when the action is over. */
   perform(hold: FaultHold): Promise<void>;
 }

@@ -36,7 +36,7 @@ describe('the search', () => {
     const layout = { nodes, servers: ['proxy'], services, ports: [], dependencies: ['db', 'redis', 'api'] };
     const [choices, random] = [GENERATOR.listChoices(layout), seeded(1)];
     const first = GENERATOR.drawRounds(choices, [], random);
-    expect(first[0]).toMatchObject({ kind: 'lost-answer', who: 'db' });
+    expect(first[0]).toMatchObject({ kind: 'lost-response', who: 'db' });
     expect(findSparedServices([...first.slice(0, 1), { kind: 'kill', who: 'all' }], layout)).toEqual([
       'proxy',
       'api',

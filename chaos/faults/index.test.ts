@@ -51,11 +51,11 @@ describe('the built-in faults', () => {
   });
 
   it('are unsupported on a cluster that lacks their capability', () => {
-    const { findUnsupportedReason: supports } = createInjector(BUILT_IN_FAULTS, BARE);
-    expect(supports({ kind: 'kill', nodes: ['a'] })).toBeNull();
-    expect(supports({ kind: 'dns', nodes: ['a'] })).toContain('needs the capability dns');
-    expect(supports({ kind: 'crash', nodes: ['a'] })).toContain('needs the capability crash');
-    expect(supports({ kind: 'loss', nodes: ['a'], percent: 100 })).toContain('percent');
+    const { findUnsupportedReason } = createInjector(BUILT_IN_FAULTS, BARE);
+    expect(findUnsupportedReason({ kind: 'kill', nodes: ['a'] })).toBeNull();
+    expect(findUnsupportedReason({ kind: 'dns', nodes: ['a'] })).toContain('needs the capability dns');
+    expect(findUnsupportedReason({ kind: 'crash', nodes: ['a'] })).toContain('needs the capability crash');
+    expect(findUnsupportedReason({ kind: 'loss', nodes: ['a'], percent: 100 })).toContain('percent');
   });
 });
 

@@ -146,7 +146,7 @@ export function linkWith(predicates?: Predicates): FaultKind<LinkSpec> {
       },
     },
     exploreVariants: {
-      'lost-answer': {
+      'lost-response': {
         rank: 1,
         fields: { lose: 'response', first: 20 },
         victims: 'dependencies',

@@ -2,6 +2,7 @@
 import path from 'node:path';
 import type { Request } from '../api/protocol.ts';
 import type { TargetFields } from '../api/types.ts';
+import type { Backend } from '../core/cluster.ts';
 import { defaultsOf, propertiesOf, readScenarioFile, toScenario } from '../core/scenario/file.ts';
 import { importTarget, isTargetModule } from '../core/target-module.ts';
 import type { Target } from '../core/target.ts';
@@ -48,15 +49,18 @@ export async function createSubject(
     throw new TypeError('a plug-in cannot be shared');
   if (use !== undefined && 'plugin' in use) {
     const compose = 'compose' in subject ? subject.compose : [];
-    return withOwn(((await import(use.plugin)) as PluginModule).createSubject({ compose, scale }), own);
+    const plugin = (await import(use.plugin)) as PluginModule;
+    const pluginSubject = plugin.createSubject({ compose, scale });
+    requireBackend(pluginSubject.target, backend);
+    return withOwn(pluginSubject, own);
   }
   if ('target' in subject && use !== undefined)
     throw new TypeError('a target file takes no use(); change it with claims(), variables() or scale()');
-  if ('target' in subject && isTargetModule(subject.target))
-    return withOwn(
-      { target: await importTarget(subject.target), nodes: Object.values(scale)[0] ?? null },
-      own,
-    );
+  if ('target' in subject && isTargetModule(subject.target)) {
+    const target = await importTarget(subject.target);
+    requireBackend(target, backend);
+    return withOwn({ target, nodes: Object.values(scale)[0] ?? null }, own);
+  }
   if (backend !== 'containers') throw new TypeError('a compose project runs only on containers');
   if ('containers' in subject && Object.keys(scale).length > 0)
     throw new TypeError('the lab cannot scale containers that it has not started');
@@ -75,6 +79,11 @@ export async function createSubject(
   // The steps of the gate may name replicas that this scale does not have.
   const whole = { ...description, services, gate: [], isOpenEnded: true };
   return { target: targetOf(whole, stableMs ?? (isShared ? SHARED_STABLE_MS : undefined)), nodes: null };
+}
+
+function requireBackend({ name, backends = ['containers'] }: Target, backend: Backend): void {
+  if (backends.includes(backend)) return;
+  throw new TypeError(`${name} does not run on ${backend}; choose ${backends.join(' or ')} with on()`);
 }
 
 /** The target of a plug-in, with the test's functions. */

@@ -53,7 +53,7 @@ export function ledgerWorkload(program?: string): TargetWorkload {
           if (fault === null) return null;
           const isPossible = nodes.every((node) => homes.includes(node));
           return {
-            findUnsupportedReason: isPossible
+            unsupportedReason: isPossible
               ? (whyNoLedger(context) ?? fault.unsupportedReason)
               : `${action} needs the claim \`ledger\`, and one of node1 to node4`,
             async perform(hold) {

@@ -107,9 +107,13 @@ describe('the sample of pairs', () => {
   });
 });
 
-function planRounds(scenario: Scenario, seed: number, supports = (_spec: FaultSpec): string | null => null) {
+function planRounds(
+  scenario: Scenario,
+  seed: number,
+  findUnsupportedReason = (_spec: FaultSpec): string | null => null,
+) {
   return roundsOf(
-    scenario.schedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, findUnsupportedReason: supports }),
+    scenario.schedule({ layout: LAYOUT, seed, rounds: 1, durationMs: null, findUnsupportedReason }),
   );
 }
 

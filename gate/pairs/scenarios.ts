@@ -77,10 +77,7 @@ function planRounds(
   });
 }
 
-function isSupported(
-  fault: StateFault,
-  { layout: { nodes }, findUnsupportedReason: supports }: PlanContext,
-): boolean {
+function isSupported(fault: StateFault, { layout: { nodes }, findUnsupportedReason }: PlanContext): boolean {
   const steps = fault.createSteps({ nodes, runningNodes: nodes, victim: nodes[0] ?? '', random: () => 0 });
-  return steps.every((step) => !('spec' in step) || supports(step.spec) === null);
+  return steps.every((step) => !('spec' in step) || findUnsupportedReason(step.spec) === null);
 }

@@ -40,7 +40,7 @@ export const ledgerRandom = defineScenario({
   claims: { ledger: true },
   settings: LEDGER_SETTINGS,
   steps(context) {
-    const { random, layout, findUnsupportedReason: supports } = context;
+    const { random, layout, findUnsupportedReason } = context;
     const { witnesses, processes } = layoutOf(layout.nodes);
     const { sites, processes: stops } = singleFailures(context);
     const steps = drawRandomSteps(context, LATTICE_FAULTS, ['p2p', 'http']);
@@ -56,7 +56,10 @@ export const ledgerRandom = defineScenario({
         .slice(0, 3)
         .map(({ home }) => home);
       const stop = pickOne([...stops, { action: 'kill-ledger', nodes: homes, fields: {} }], random);
-      const aimed = pickOne([...sites, ...(supports(power.spec) === null ? [power] : [])], random);
+      const aimed = pickOne(
+        [...sites, ...(findUnsupportedReason(power.spec) === null ? [power] : [])],
+        random,
+      );
       const base = i % 4 === 0 ? [{ ...aimed, round, at }] : drawn;
       return i % 2 === 1
         ? drawn

@@ -12,20 +12,20 @@ function scheduleOf(
   name: string,
   seed: number,
   options: {
-    readonly supports?: (spec: FaultSpec) => string | null;
+    readonly findUnsupportedReason?: (spec: FaultSpec) => string | null;
     readonly durationMs?: number;
     readonly nodes?: readonly string[];
     readonly rounds?: number;
   } = {},
 ): Schedule {
   const scenario = name === 'rolling-upgrade' ? rollingUpgrade('old:1') : SCENARIOS.get(name);
-  const { supports = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
+  const { findUnsupportedReason = ALL_SUPPORTED, durationMs = null, nodes = NODES, rounds = 1 } = options;
   const schedule = scenario?.schedule({
     layout: LATTICE_SCHEMA.createLayout(nodes.length),
     seed,
     rounds,
     durationMs,
-    findUnsupportedReason: supports,
+    findUnsupportedReason,
   });
   if (schedule === undefined) throw new Error(`there is no ${name}`);
   return schedule;
@@ -65,9 +65,9 @@ describe('the schedule of a scenario', () => {
   });
 
   it('of random lasts as long as it may, and does only what the backend can do', () => {
-    const supports = ({ kind }: FaultSpec): string | null =>
+    const findUnsupportedReason = ({ kind }: FaultSpec): string | null =>
       kind === 'partition' || kind === 'kill' ? null : 'no';
-    const schedule = scheduleOf('random', 5, { supports, durationMs: 1_200_000 });
+    const schedule = scheduleOf('random', 5, { findUnsupportedReason, durationMs: 1_200_000 });
     expect(schedule.steps.length).toBeGreaterThan(50);
     expect(
       roundsOf(schedule).reduce((sum, steps) => sum + Math.max(...steps.map(endOf)), 0),

@@ -125,7 +125,7 @@ export class Nemesis {
     const reasons = steps.map((step) =>
       step.do === 'fault'
         ? this.lab.faults.findUnsupportedReason(step.spec)
-        : this.#actionOf(step).findUnsupportedReason,
+        : this.#actionOf(step).unsupportedReason,
     );
     return reasons.find((reason) => reason !== null) ?? null;
   }

@@ -70,7 +70,7 @@ export function run(options: RunOptions): Promise<Run> {
 /** The schedule of a run. @param supports default: every fault. @throws ScenarioUnsupportedError */
 export function scheduleOf(
   options: Pick<RunOptions, 'target' | 'scenario' | 'nodes' | 'seed' | 'rounds' | 'durationMs'>,
-  supports: ScheduleOptions['findUnsupportedReason'] = () => null,
+  findUnsupportedReason: ScheduleOptions['findUnsupportedReason'] = () => null,
 ): Schedule {
   const { target, scenario, nodes, seed, rounds, durationMs } = options;
   return scenario.schedule({
@@ -78,7 +78,7 @@ export function scheduleOf(
     seed,
     rounds,
     durationMs,
-    findUnsupportedReason: supports,
+    findUnsupportedReason,
   });
 }
 

@@ -97,8 +97,10 @@ function isProvableWithin(first: DrawnFault, other: DrawnFault, generator: Fault
 /** Returns the steps before the first one that the cluster does not support. */
 function takeSupported(
   steps: readonly PlannedStep[],
-  { findUnsupportedReason: supports }: PlanContext,
+  { findUnsupportedReason }: PlanContext,
 ): readonly PlannedStep[] {
-  const firstUnsupported = steps.findIndex((step) => 'spec' in step && supports(step.spec) !== null);
+  const firstUnsupported = steps.findIndex(
+    (step) => 'spec' in step && findUnsupportedReason(step.spec) !== null,
+  );
   return firstUnsupported === -1 ? steps : steps.slice(0, firstUnsupported);
 }

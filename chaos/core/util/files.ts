@@ -29,7 +29,8 @@ export function readText(file: string): string {
 }
 
 /** Runs the module's code. @returns its exports. @throws BadFileError */
-export function importModule(file: string): Promise<unknown> {
+export async function importModule(file: string): Promise<unknown> {
+  if (!existsSync(file)) throw new BadFileError(`${file}: there is no such module`);
   return import(pathToFileURL(file).href).catch((cause: unknown) => {
     throw new BadFileError(`${file}: ${errorMessage(cause)}`, { cause });
   });
@@ -53,8 +54,12 @@ export function parseText<T>(text: string, schema: z.ZodType<T>, file: string): 
   }
   const parsed = schema.safeParse(value, { error: describeUnknownKeys });
   if (parsed.success) return parsed.data;
+
+  // A misspelt key also causes a missing one. The misspelling is the useful message, so it comes first.
+  const rank = ({ code }: z.core.$ZodIssue): number => (code === 'unrecognized_keys' ? 0 : 1);
+  const issues = parsed.error.issues.toSorted((a, b) => rank(a) - rank(b));
   return refuse(
-    parsed.error.issues.map((issue) => {
+    issues.map((issue) => {
       const place =
         issue.code === 'unrecognized_keys' ? [...issue.path, ...issue.keys.slice(0, 1)] : issue.path;
       return [locate(document, place).offset, describeIssue(issue)];

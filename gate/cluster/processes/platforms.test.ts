@@ -18,12 +18,12 @@ async function startClusterOn(platform: NodeJS.Platform) {
 afterEach(() => cluster.close());
 
 it('refuses the faults that need SIGSTOP, bash or /proc on Windows', async () => {
-  const { findUnsupportedReason: supports } = await startClusterOn('win32');
-  expect(supports({ kind: 'freeze', nodes })).toMatch(/cannot freeze processes/);
-  expect(supports({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toMatch(/on Windows/);
-  expect(supports({ kind: 'failpoint', nodes })).toMatch(/on Windows/);
-  expect(supports({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
-  expect(supports({ kind: 'kill', nodes })).toBeNull();
+  const { findUnsupportedReason } = await startClusterOn('win32');
+  expect(findUnsupportedReason({ kind: 'freeze', nodes })).toMatch(/cannot freeze processes/);
+  expect(findUnsupportedReason({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toMatch(/on Windows/);
+  expect(findUnsupportedReason({ kind: 'failpoint', nodes })).toMatch(/on Windows/);
+  expect(findUnsupportedReason({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
+  expect(findUnsupportedReason({ kind: 'kill', nodes })).toBeNull();
 });
 
 it('lets a node shut down on Windows', async () => {
@@ -33,7 +33,7 @@ it('lets a node shut down on Windows', async () => {
 });
 
 it('refuses the fault that needs /proc on macOS', async () => {
-  const { findUnsupportedReason: supports } = await startClusterOn('darwin');
-  expect(supports({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
-  expect(supports({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toBeNull();
+  const { findUnsupportedReason } = await startClusterOn('darwin');
+  expect(findUnsupportedReason({ kind: 'cpu-hog', nodes, hogs: 1 })).toMatch(/only Linux/);
+  expect(findUnsupportedReason({ kind: 'corrupt', nodes, how: 'torn', seed: 1 })).toBeNull();
 });
