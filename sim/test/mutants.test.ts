@@ -3,14 +3,11 @@ import { globSync, readFileSync } from 'node:fs';
 import { stripTypeScriptTypes } from 'node:module';
 import { fileURLToPath } from 'node:url';
 import { SourceTextModule } from 'node:vm';
-import { ADVERSARIES } from '../../gate/test/adversaries/table.ts';
-import { MUTANTS as LAB_MUTANTS } from '../../gate/test/mutants.ts';
 import { edited, pointsIn } from '../../gate/byzantine/edits.ts';
-import { untrueCore } from '../../gate/byzantine/untrue-core.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
-import { withoutAssertions } from './bugs.ts';
 import { hunt } from './hunting.ts';
 import { MUTANTS } from './mutants.ts';
+import { PLANTED_EDITS } from './planted-edits.ts';
 
 const JOBS = 2;
 const ALL_MS = 600_000;
@@ -24,21 +21,14 @@ describe('a mutation point', () => {
   const modules = globSync('{node,ledger}/**/*.ts', { cwd: root, exclude: ['*/test'] }).map((file) =>
     readFileSync(`${root}/${file}`, 'utf8'),
   );
-  const edits = [
-    ...MUTANTS,
-    { name: 'no assertions', ...withoutAssertions },
-    { name: 'a lying member', ...untrueCore },
-    ...LAB_MUTANTS.flatMap(({ name, edits: ofLab = [] }) => ofLab.map((edit) => ({ ...edit, name }))),
-    ...ADVERSARIES.flatMap(({ name, weakness }) => weakness.map((edit) => ({ ...edit, name }))),
-  ];
 
   it('has one place in the node or the ledger, and an edit that uses it', () => {
     expect(modules.flatMap(pointsIn).toSorted()).toEqual(
-      [...new Set(edits.map(({ point }) => point))].toSorted(),
+      [...new Set(PLANTED_EDITS.map(({ point }) => point))].toSorted(),
     );
   });
 
-  it.each(edits)('takes what is planted at it as code: $point, $name', (edit) => {
+  it.each(PLANTED_EDITS)('takes what is planted at it as code: $point, $name', (edit) => {
     const module = modules.find((text) => pointsIn(text).includes(edit.point)) ?? '';
     const code = stripTypeScriptTypes(edited(edit, module));
     // Compiled as a module, not only parsed: a private field that the class does not have is an error then.

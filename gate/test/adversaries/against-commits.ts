@@ -68,9 +68,9 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
     // The node adopts the vector of a member that it has asked, and refuses the records in its own vector.
     weakness: [
       {
-        point: 'merge-answer',
+        point: 'session-response',
         code: (it) =>
-          `${it} const { seen } = this.#reconciler.toldBy(peer); if (seen) this.#replica.vector.join(seen);`,
+          `${it} if (reply.type === 'missing' && reply.vector) replica.vector.join(reply.vector);`,
       },
       {
         point: 'covered-stays-covered',

@@ -38,8 +38,15 @@ export const AGAINST_VALUES: readonly Adversary[] = [
       for (const node of others) await replaceState(node, null);
       await replaceState(restored, backup);
       await restored.start();
-      await untilDisputed(arena, restored);
+      // A restored node exchanges no values until enough members have sent their lists, and the liar is not enough.
+      await arena.until(`${restored.name} reaches the liar`, async () => {
+        const { peers } = await arena.status(restored);
+        return peers.some(({ p2p }) => p2p.state === 'alive');
+      });
+      await arena.demandAllValues(restored);
+
       for (const node of others) await node.start();
+      await untilDisputed(arena, restored);
       await arena.demand('the backup reaches all nodes', async () => (await arena.root()) !== null);
     },
   },

@@ -325,6 +325,7 @@ export class Reconciler {
     session.heardAt = step.now;
     if (reply.type === 'transferred' && this.#needsEqualRoots(session.start))
       for (const record of reply.records) if (replica.evidence.revive(record)) session.mustTellRoot = true;
+    // mutation point: session-response
     const wrong = session.onReply(reply, replica);
     if (wrong === null) this.#continue(session);
     else this.#end(session, wrong);
