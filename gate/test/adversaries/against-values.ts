@@ -35,18 +35,19 @@ export const AGAINST_VALUES: readonly Adversary[] = [
       const [restored, ...others] = arena.honest;
       const backup = await copyOf(restored);
       await arena.joinLiar('covers');
+      const lostIds = await Promise.all(others.map(async (node) => (await arena.status(node)).peer_id));
       for (const node of others) await replaceState(node, null);
       await replaceState(restored, backup);
       await restored.start();
-      // A restored node exchanges no values until enough members have sent their lists, and the liar is not enough.
-      await arena.until(`${restored.name} reaches the liar`, async () => {
-        const { peers } = await arena.status(restored);
-        return peers.some(({ p2p }) => p2p.state === 'alive');
+
+      // A restored node exchanges no values until the lost members have returned or are forgotten.
+      await arena.until(`${restored.name} forgets the lost members`, async () => {
+        const body = { word: 'forget', members: lostIds };
+        return (await arena.ask(restored, 'POST', '/api/lattice/members', body)).status === 200;
       });
-      await arena.demandAllValues(restored);
+      await untilDisputed(arena, restored);
 
       for (const node of others) await node.start();
-      await untilDisputed(arena, restored);
       await arena.demand('the backup reaches all nodes', async () => (await arena.root()) !== null);
     },
   },
