@@ -199,10 +199,10 @@ export class TargetCluster extends ComposeCluster<TargetNode> {
   }
 
   /** Waits until nothing is wrong before the first fault. @throws NotSteadyError */
-  async require(what: string, findUnsupportedReason: () => Promise<string | null>): Promise<void> {
+  async require(what: string, findProblem: () => Promise<string | null>): Promise<void> {
     const budgetMs = this.target['start-limit'] ?? START_LIMIT_MS + (await this.startPeriodMs());
     const { signal } = this.#options;
-    const problem = await pollProblem(() => this.requireRunning().then(findUnsupportedReason), {
+    const problem = await pollProblem(() => this.requireRunning().then(findProblem), {
       everyMs: 200,
       budgetMs,
       signal,

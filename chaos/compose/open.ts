@@ -30,7 +30,7 @@ export function targetOf(description: Description, stableMs?: number): Target {
   const scenarios = [...gate.map(({ scenario }) => scenario), randomScenario(description)];
   return {
     ...schema,
-    describeEnvironment: describeEnvironment,
+    describeEnvironment,
     name: description.name,
     properties: [...Object.keys(claimsOf(schema)), 'stays-up'],
     gate,

@@ -94,7 +94,7 @@ function whyNoLedger({ cluster: { backend, nodes } }: Context): string | null {
 }
 
 /** @returns a function that ends a round: it records each site's longest pause since the round's first failure */
-function measurePauses({ history, recordMeasurement: measured }: Context, { gateways }: Payers): () => void {
+function measurePauses({ history, recordMeasurement }: Context, { gateways }: Payers): () => void {
   const pauses = new Pauses();
   let [from, failures] = [Infinity, [] as string[]];
   history.listen((op) => {
@@ -109,7 +109,7 @@ function measurePauses({ history, recordMeasurement: measured }: Context, { gate
   return () => {
     for (const { site } of failures.length > 0 ? gateways : []) {
       const ms = pauses.longestMs(site, from, history.now());
-      measured({
+      recordMeasurement({
         what: `longest pause at ${site}: ${failures.join(', ')}`,
         from,
         ms,

@@ -63,8 +63,8 @@ export function fakeCluster(target: Description, log = ''): TargetCluster {
     whyNotReady: async () => null,
     startPeriodMs: async () => 0,
     requireRunning: async () => undefined,
-    require: async (_what: string, findUnsupportedReason: () => Promise<string | null>) =>
-      pollProblem(findUnsupportedReason, { everyMs: 10, budgetMs: 20_000 }),
+    require: async (_what: string, findProblem: () => Promise<string | null>) =>
+      pollProblem(findProblem, { everyMs: 10, budgetMs: 20_000 }),
     flushDisks: async () => undefined,
     close: async () => ({ leftovers: [], removed: 0 }),
   } as unknown as TargetCluster;

@@ -55,7 +55,7 @@ export class SimulatedCluster implements LatticeCluster {
   readonly #passing: Promise<Error | null>;
   #dropped = 0;
 
-  constructor({ nodes, runId, seed, limitsSeed, onDeath: died = () => {} }: SimulatedOptions) {
+  constructor({ nodes, runId, seed, limitsSeed, onDeath = () => {} }: SimulatedOptions) {
     this.runId = runId;
     this.simulation = new World({ seed, ...WORLD_DEFAULTS });
     this.rules = new Faults(nodes);
@@ -67,7 +67,7 @@ export class SimulatedCluster implements LatticeCluster {
     this.time = new VirtualTime(this.simulation);
     const core =
       limitsSeed === undefined ? CORE_DEFAULTS : withSmallLimits(CORE_DEFAULTS, smallLimitsOf(limitsSeed));
-    this.#oracle = new Oracle(this.simulation, core, () => hosts, died);
+    this.#oracle = new Oracle(this.simulation, core, () => hosts, onDeath);
     const hosts: readonly Host[] = makeHosts(this.simulation, {
       seed,
       hosts: Array.from({ length: nodes }, () => ({ flushMs: FLUSH_MS, driftPpm: 0, offsetMs: 0 })),
