@@ -77,7 +77,7 @@ export type LungEffect =
   | { readonly type: 'beat'; readonly peer: NodeId; readonly beacon: Beacon }
   | { readonly type: 'poll'; readonly peer: NodeId; readonly root: Digest; readonly waitMs: number }
   | {
-      readonly type: 'ask';
+      readonly type: 'send-request';
       readonly peer: NodeId;
       readonly exchange: number;
       readonly bytes: Uint8Array;
@@ -97,7 +97,7 @@ export type LungEvent =
   | { readonly type: 'link'; readonly peer: NodeId; readonly state: 'down'; readonly reason: string }
   /** this member was heard */
   | {
-      readonly type: 'heard';
+      readonly type: 'peer-seen';
       readonly peer: NodeId;
       readonly rttMs: number | null;
       readonly beacon: Beacon | null;
@@ -113,7 +113,7 @@ export type LungEvent =
    * whole reply has been sent
    */
   | {
-      readonly type: 'asked';
+      readonly type: 'request-received';
       readonly peer: NodeId;
       readonly bytes: Uint8Array;
       readonly answer: (bytes: Uint8Array | null, taken?: () => void) => void;
@@ -121,14 +121,14 @@ export type LungEvent =
       readonly isAwaited?: () => boolean;
     }
   | {
-      readonly type: 'answered';
+      readonly type: 'response-received';
       readonly peer: NodeId;
       readonly exchange: number;
       readonly bytes: Uint8Array;
       readonly rttMs: number;
     }
   | {
-      readonly type: 'unanswered';
+      readonly type: 'request-failed';
       readonly peer: NodeId;
       readonly exchange: number;
       readonly reason: string;

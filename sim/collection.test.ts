@@ -122,9 +122,9 @@ it('collects without equal roots once no member has the record that was refused 
   // As under steady writes, `a` never hears its own root.
   const [step, root] = [a.step.bind(a), '1'.repeat(64) as Digest];
   a.step = (input) => {
-    if (input.type === 'asked' || input.type === 'answered') return;
-    const beacon = input.type === 'heard' ? input.beacon : null;
-    if (input.type !== 'heard' || beacon === null) return step(input);
+    if (input.type === 'request-received' || input.type === 'response-received') return;
+    const beacon = input.type === 'peer-seen' ? input.beacon : null;
+    if (input.type !== 'peer-seen' || beacon === null) return step(input);
     step({ ...input, beacon: { ...beacon, root, vector: b.core.state.vector.clone() } });
   };
   run(100, a, { k: '1' });
@@ -183,7 +183,7 @@ it('recovers after both sides of a partition filled up with tombstones', () => {
 /** Hands `to` a heartbeat in the name of `from`. */
 function tellRoot(to: Host, from: Host, root: Digest, vector: VersionVector | null): void {
   const beacon = { root, vector, records: 1, wallMs: from.wallMs(), isWatching: false, isResting: false };
-  to.step({ type: 'heard', peer: from.id, lung: 'p2p', rttMs: null, beacon });
+  to.step({ type: 'peer-seen', peer: from.id, lung: 'p2p', rttMs: null, beacon });
 }
 
 /** @param quotas of each host's store, in bytes */

@@ -128,11 +128,11 @@ export class Exchanges {
     answer: (reply: SyncReply) => void,
   ): void {
     if (message === null) return;
-    if (!isPush(message)) this.#self.step({ type: 'asking', peer, lung });
+    if (!isPush(message)) this.#self.step({ type: 'request-arriving', peer, lung });
     const asked = (): void => {
       const exchange = this.#next++;
       this.#answers.set(exchange, answer);
-      this.#self.step({ type: 'asked', peer, lung, exchange, message });
+      this.#self.step({ type: 'request-received', peer, lung, exchange, message });
     };
     const count = recordsOf(message).length;
     if (count === 0) asked();
@@ -155,7 +155,7 @@ export class Exchanges {
     this.#asked.delete(exchange);
     const { peer, lung } = asked;
     const answered = (rest: SyncReply<VerifiedRecord>): void =>
-      this.#self.step({ type: 'answered', peer, lung, exchange, message: rest });
+      this.#self.step({ type: 'response-received', peer, lung, exchange, message: rest });
     if (message.type !== 'missing') {
       const count = recordsOf(message).length;
       if (count === 0) answered(message);
@@ -164,7 +164,7 @@ export class Exchanges {
     }
     const { after, records } = message;
     const arriving = (part: readonly VerifiedRecord[]): void =>
-      this.#self.step({ type: 'arriving', peer, lung, exchange, after, records: part });
+      this.#self.step({ type: 'response-arriving', peer, lung, exchange, after, records: part });
     let from = 0;
     for (; records.length - from > PART_RECORDS; from += PART_RECORDS) {
       const part = records.slice(from, from + PART_RECORDS);
@@ -188,6 +188,6 @@ export class Exchanges {
     asked.timeout.cancel();
     this.#asked.delete(exchange);
     const { peer, lung } = asked;
-    this.#self.step({ type: 'unanswered', peer, lung, exchange, reason });
+    this.#self.step({ type: 'request-failed', peer, lung, exchange, reason });
   }
 }

@@ -159,6 +159,8 @@ export class Counter implements HostWatch {
 }
 
 function recordsIn(input: Input): number {
-  if (input.type === 'gossip' || input.type === 'arriving') return input.records.length;
-  return input.type === 'asked' || input.type === 'answered' ? recordsOf(input.message).length : 0;
+  if (input.type === 'gossip' || input.type === 'response-arriving') return input.records.length;
+  return input.type === 'request-received' || input.type === 'response-received'
+    ? recordsOf(input.message).length
+    : 0;
 }

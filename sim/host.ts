@@ -105,16 +105,16 @@ const INPUT_CODES: Readonly<Record<Input['type'], number>> = {
   timer: 2,
   lung: 3,
   link: 4,
-  heard: 5,
+  'peer-seen': 5,
   silent: 6,
   write: 7,
   gossip: 8,
-  asked: 9,
-  answered: 10,
-  unanswered: 11,
+  'request-received': 9,
+  'response-received': 10,
+  'request-failed': 11,
   force: 12,
-  asking: 13,
-  arriving: 14,
+  'request-arriving': 13,
+  'response-arriving': 14,
   twin: 15,
   certified: 18,
   acknowledged: 17,
@@ -363,7 +363,7 @@ export class Host implements ExchangeMachine, HttpMachine {
     const { world, watch, topology } = this.#modules;
     if (!this.#isUp) return;
     world.trace.step(world.now, this.number, INPUT_CODES[input.type]);
-    if (input.type === 'asked') this.liar?.asked(input);
+    if (input.type === 'request-received') this.liar?.asked(input);
     const seeds = topology.http[this.number]?.length ?? 0;
     const now = { wallMs: this.wallMs(), monotonicMs: world.now * this.#rate, seeds };
     for (const effect of this.#effectsOf(input, now)) this.#take(effect);
@@ -402,8 +402,8 @@ export class Host implements ExchangeMachine, HttpMachine {
       case 'publish':
       case 'acknowledge':
       case 'relay':
-      case 'ask':
-      case 'answer':
+      case 'send-request':
+      case 'send-response':
         return this.disk.afterDurable(effect);
       case 'beat':
       case 'poll':
@@ -437,9 +437,9 @@ export class Host implements ExchangeMachine, HttpMachine {
         return this.p2p.beat(this.#host(effect.peer), effect.beacon);
       case 'poll':
         return this.http.poll(this.#host(effect.peer), effect.root, effect.waitMs);
-      case 'ask':
+      case 'send-request':
         return this.exchanges.ask(this.#host(effect.peer), effect.lung, effect.exchange, effect.message);
-      case 'answer':
+      case 'send-response':
         return this.exchanges.answer(effect.exchange, effect.message);
       case 'reset':
         return this.p2p.reset(this.#host(effect.peer).number);

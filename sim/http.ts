@@ -77,7 +77,7 @@ export class HttpLung {
               isOver = true;
               timeout.cancel();
               const rttMs = waitMs > 0 ? null : world.now - sentAt;
-              self.step({ type: 'heard', peer: peer.id, lung: 'http', rttMs, beacon });
+              self.step({ type: 'peer-seen', peer: peer.id, lung: 'http', rttMs, beacon });
             });
           });
         });

@@ -43,7 +43,7 @@ export interface Lies {
 
 export type Answer = Exclude<SyncReply, { readonly type: 'refused' }>;
 
-type Asked = Input & { readonly type: 'asked' };
+type Asked = Input & { readonly type: 'request-received' };
 
 const QUESTIONS_KEPT = 1_000;
 
@@ -67,11 +67,11 @@ export class Liar {
   told(truth: Effect): Effect {
     if (truth.type === 'beat') return { ...truth, beacon: this.beacon(truth.beacon, truth.peer) };
     if (truth.type === 'publish') return this.#shown(truth);
-    if (truth.type === 'ask') {
+    if (truth.type === 'send-request') {
       const message = this.#shown(truth.message);
       return { ...truth, message: this.#lies.question?.(message) ?? message };
     }
-    if (truth.type === 'answer') return { ...truth, message: this.#answer(truth) };
+    if (truth.type === 'send-response') return { ...truth, message: this.#answer(truth) };
     if (truth.type === 'acknowledge') return { ...truth, ...this.#lies.acknowledgement?.(truth) };
     return truth;
   }
@@ -85,7 +85,7 @@ export class Liar {
     return this.#lies.records?.(known) ?? [];
   }
 
-  #answer({ exchange, message }: Effect & { readonly type: 'answer' }): SyncReply {
+  #answer({ exchange, message }: Effect & { readonly type: 'send-response' }): SyncReply {
     const question = this.#questions.get(exchange);
     this.#questions.delete(exchange);
     if (message.type === 'refused' || question === undefined) return message;

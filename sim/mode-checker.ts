@@ -70,7 +70,7 @@ export class ModeChecker {
     ear.lastStepAt = now;
     // A link change restarts the steady period of P2P.
     if (input.type === 'link' && input.lung === 'p2p') ear.p2pSince = ear.scaledMs;
-    if (input.type === 'heard' && (input.beacon?.wallMs ?? null) !== null) {
+    if (input.type === 'peer-seen' && (input.beacon?.wallMs ?? null) !== null) {
       ear.clockFrom.set(input.peer, now);
       // Readings right after a move may have waited in a socket during a sleep, and prove nothing (ADR 8).
       ear.readingsCountFrom ??= now + JUMP_BACKLOG_MS;
@@ -191,11 +191,11 @@ function lungHeard(input: Input): LungName | null {
     case 'acknowledged':
     case 'relayed':
       return 'p2p';
-    case 'heard':
-    case 'asking':
-    case 'asked':
-    case 'arriving':
-    case 'answered':
+    case 'peer-seen':
+    case 'request-arriving':
+    case 'request-received':
+    case 'response-arriving':
+    case 'response-received':
       return input.lung;
     case 'start':
     case 'timer':
@@ -203,7 +203,7 @@ function lungHeard(input: Input): LungName | null {
     case 'link':
     case 'silent':
     case 'write':
-    case 'unanswered':
+    case 'request-failed':
     case 'twin':
     case 'certified':
     case 'force':

@@ -111,7 +111,7 @@ export class P2pLung {
     this.send(peer, () => {
       if (beacon.isLazy === true) peer.p2p.#lazy.add(this.#self.number);
       else peer.p2p.#lazy.delete(this.#self.number);
-      peer.step({ type: 'heard', peer: this.#self.id, lung: 'p2p', rttMs: 1, beacon });
+      peer.step({ type: 'peer-seen', peer: this.#self.id, lung: 'p2p', rttMs: 1, beacon });
     });
   }
 

@@ -78,7 +78,7 @@ export class LyingCore {
   }
 
   #untrue(input: Input, now: Now, truth: readonly Effect[]): readonly Effect[] {
-    if (input.type === 'asked') this.#liar.asked(input);
+    if (input.type === 'request-received') this.#liar.asked(input);
     const told = truth.map((effect) => this.#liar.told(effect));
     if (this.#told === 0)
       this.#count(told.filter((effect, i) => !isDeepStrictEqual(effect, truth[i])).length);

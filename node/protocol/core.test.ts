@@ -215,7 +215,7 @@ describe('a node that knows many', () => {
     const nonNeighbour = node.nonNeighbour();
     node.silent.add(nonNeighbour);
     node.states = [];
-    node.step({ type: 'unanswered', peer: nonNeighbour, lung: 'p2p', exchange: 99, reason: 'timeout' });
+    node.step({ type: 'request-failed', peer: nonNeighbour, lung: 'p2p', exchange: 99, reason: 'timeout' });
     node.run(1_500);
     expect(node.states.filter(({ peer }) => peer === nonNeighbour)).toMatchObject([
       { to: 'suspect' },
@@ -284,7 +284,7 @@ describe('what is heard over P2P without a link', () => {
     node.run(2_000);
     expect(node.core.mode().mode).toBe('HTTP');
     node.step({ type: 'gossip', peer, records: [] });
-    node.step({ type: 'asking', peer, lung: 'p2p' });
+    node.step({ type: 'request-arriving', peer, lung: 'p2p' });
     node.beatFrom(peer, true);
     node.run(1_000);
     expect([node.states, node.core.mode().mode]).toEqual([[], 'HTTP']);
@@ -427,7 +427,7 @@ class Node {
       isResting,
       vector: null,
     };
-    this.step({ type: 'heard', peer, lung: 'p2p', rttMs, beacon });
+    this.step({ type: 'peer-seen', peer, lung: 'p2p', rttMs, beacon });
   }
 
   /** To the moment in which it has sent its heartbeats. */
@@ -468,7 +468,7 @@ class Node {
       isResting: false,
       vector: null,
     };
-    this.step({ type: 'heard', peer, lung: 'http', rttMs: 1, beacon });
+    this.step({ type: 'peer-seen', peer, lung: 'http', rttMs: 1, beacon });
   }
 
   #perform(effect: Effect): void {
@@ -501,8 +501,8 @@ class Node {
         return;
       case 'publish':
       case 'acknowledge':
-      case 'ask':
-      case 'answer':
+      case 'send-request':
+      case 'send-response':
       case 'reset':
       case 'relay':
       case 'view':

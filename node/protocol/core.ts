@@ -148,7 +148,7 @@ export class Core implements ReadView {
         return this.#step.emit(input);
       case 'link':
         return input.state === 'up' ? this.#contact.linkUp(input) : this.#contact.linkDown(input);
-      case 'heard':
+      case 'peer-seen':
         return input.peer === this.#self ? undefined : this.#heard(input);
       case 'silent':
         return this.#contact.silent(input);
@@ -162,17 +162,17 @@ export class Core implements ReadView {
       case 'relayed':
         this.#contact.heard(input.peer, 'p2p');
         return this.#gossip.relayed(input);
-      case 'asking':
+      case 'request-arriving':
         this.#contact.heard(input.peer, input.lung);
         if (input.records !== undefined) this.#merge(input.records, 'sync', input.peer, input.lung);
         return this.#reconciler.onRequest(input.peer);
-      case 'asked':
+      case 'request-received':
         return this.#asked(input);
-      case 'arriving':
+      case 'response-arriving':
         return this.#arriving(input);
-      case 'answered':
+      case 'response-received':
         return this.#answered(input);
-      case 'unanswered':
+      case 'request-failed':
         return this.#unanswered(input);
       case 'certified':
         return this.#spread(this.#filter.merge(input.records, this.#self, 'http').fresh, 'write', null);
@@ -260,7 +260,7 @@ export class Core implements ReadView {
 
   // ── members and their health ───────────────────────────────────────────────────────────────────────────────────────
 
-  #heard({ peer: id, lung, rttMs, beacon, wallMs }: Of<'heard'>): void {
+  #heard({ peer: id, lung, rttMs, beacon, wallMs }: Of<'peer-seen'>): void {
     const { state } = this.#contact.health(id, lung);
     // Requests sent while the lung was in doubt may be lost, so they are repeated at once.
     if (beacon !== null && (state === 'suspect' || state === 'dead'))
@@ -390,12 +390,12 @@ export class Core implements ReadView {
 
   // ── requests and answers ───────────────────────────────────────────────────────────────────────────────────────────
 
-  #asked({ peer: id, lung, exchange, message, recordsMax }: Of<'asked'>): void {
+  #asked({ peer: id, lung, exchange, message, recordsMax }: Of<'request-received'>): void {
     this.#contact.heard(id, lung);
     if (!this.#rateLimiter.tryAcquire(id)) {
       const reason = 'too_many_questions';
       this.#step.emit({ type: 'refused', peer: id, lung, what: 'message', reason });
-      return this.#step.output({ type: 'answer', exchange, message: { type: 'refused', reason } });
+      return this.#step.output({ type: 'send-response', exchange, message: { type: 'refused', reason } });
     }
     if (message.type === 'delta') this.#reconciler.checkOwnSequence(id, message.vector);
     // mutation point: merge-request
@@ -408,12 +408,12 @@ export class Core implements ReadView {
     const mustBeComplete = this.#recovery.mayBeCertificateFetch(id, message);
     const onTheirWay = mustBeComplete ? new VersionVector() : this.#reconciler.onTheirWayTo(id);
     const answer = this.#answerTo(message, offered, onTheirWay, recordsMax);
-    this.#step.output({ type: 'answer', exchange, message: answer });
+    this.#step.output({ type: 'send-response', exchange, message: answer });
     if (!isPush(message)) this.#reconciler.onRequest(id, message);
   }
 
   /** While the rest of a page is verified, its first records are merged and the next page is asked for. */
-  #arriving({ peer: id, lung, exchange, after, records }: Of<'arriving'>): void {
+  #arriving({ peer: id, lung, exchange, after, records }: Of<'response-arriving'>): void {
     this.#contact.heard(id, lung);
     const purpose = this.#exchanges.get(exchange);
     if (purpose?.kind !== 'session') return;
@@ -426,7 +426,7 @@ export class Core implements ReadView {
     if (question !== null) this.#exchanges.ask(id, lung, question, purpose);
   }
 
-  #answered({ peer: id, lung, exchange, message }: Of<'answered'>): void {
+  #answered({ peer: id, lung, exchange, message }: Of<'response-received'>): void {
     this.#contact.heard(id, lung);
     const purpose = this.#exchanges.answered(exchange, id, lung, message);
     if (purpose === null) return;
@@ -451,7 +451,7 @@ export class Core implements ReadView {
     }
   }
 
-  #unanswered({ peer: id, lung, exchange, reason, doubt = null }: Of<'unanswered'>): void {
+  #unanswered({ peer: id, lung, exchange, reason, doubt = null }: Of<'request-failed'>): void {
     this.#contact.doubt(id, lung);
     const purpose = this.#exchanges.failed(exchange, id, lung, doubt);
     const isRefused = doubt === 'refused';

@@ -192,7 +192,7 @@ export type Input =
       readonly reason: string;
     }
   | {
-      readonly type: 'heard';
+      readonly type: 'peer-seen';
       readonly peer: NodeId;
       readonly lung: LungName;
       /** round trip in ms where one was measured */
@@ -217,13 +217,13 @@ export type Input =
   | ({ readonly type: 'relayed'; readonly peer: NodeId } & Relayed)
   /** a request from this member has arrived and is still being verified; `records` are those verified so far */
   | {
-      readonly type: 'asking';
+      readonly type: 'request-arriving';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly records?: readonly VerifiedRecord[];
     }
   | {
-      readonly type: 'asked';
+      readonly type: 'request-received';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
@@ -232,10 +232,10 @@ export type Input =
       readonly recordsMax?: number;
     }
   /**
-   * part of a page of records that continues after `after`; the rest is still being verified and comes with `answered`
+   * part of a page of records that continues after `after`; the rest is still being verified and comes with `response-received`
    */
   | {
-      readonly type: 'arriving';
+      readonly type: 'response-arriving';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
@@ -243,14 +243,14 @@ export type Input =
       readonly records: readonly VerifiedRecord[];
     }
   | {
-      readonly type: 'answered';
+      readonly type: 'response-received';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
       readonly message: SyncReply<VerifiedRecord>;
     }
   | {
-      readonly type: 'unanswered';
+      readonly type: 'request-failed';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
@@ -304,18 +304,18 @@ export type Effect =
   /** a heartbeat on the direct stream of a P2P link */
   | { readonly type: 'beat'; readonly peer: NodeId; readonly beacon: Beacon }
   /**
-   * a conditional poll over HTTP: `heard` when it answers, `silent` when it does not; answers early when the peer's
+   * a conditional poll over HTTP: `peer-seen` when it answers, `silent` when it does not; answers early when the peer's
    * root differs from `root`
    */
   | { readonly type: 'poll'; readonly peer: NodeId; readonly root: Digest; readonly waitMs: number }
   | {
-      readonly type: 'ask';
+      readonly type: 'send-request';
       readonly peer: NodeId;
       readonly lung: LungName;
       readonly exchange: number;
       readonly message: SyncRequest;
     }
-  | { readonly type: 'answer'; readonly exchange: number; readonly message: SyncReply }
+  | { readonly type: 'send-response'; readonly exchange: number; readonly message: SyncReply }
   /** give up a P2P connection that has gone silent; the lung redials on its own schedule */
   | { readonly type: 'reset'; readonly peer: NodeId; readonly lung: LungName }
   | { readonly type: 'timer'; readonly timer: TimerName; readonly afterMs: number | null }

@@ -235,7 +235,7 @@ class Pair {
     const exchange = this.#next++;
     const replies: SyncReply[] = [];
     this.#replies.set(exchange, (reply) => replies.push(reply));
-    this.step(core, { type: 'asked', peer: this.#id(1 - core), lung: 'p2p', exchange, message });
+    this.step(core, { type: 'request-received', peer: this.#id(1 - core), lung: 'p2p', exchange, message });
     const [reply] = replies;
     if (reply === undefined) throw new Error('answered at once');
     return reply;
@@ -294,28 +294,28 @@ class Pair {
       case 'beat': {
         const { beacon } = effect;
         this.beats.push({ from: core, vector: beacon.vector });
-        return later(other, { type: 'heard', peer: this.#id(core), lung: 'p2p', rttMs: 1, beacon });
+        return later(other, { type: 'peer-seen', peer: this.#id(core), lung: 'p2p', rttMs: 1, beacon });
       }
-      case 'ask': {
+      case 'send-request': {
         const { lung, exchange, message } = effect;
         const peer = this.#id(other);
         this.asked.push({ from: core, request: message });
         const lost = (): void =>
-          later(core, { type: 'unanswered', peer, lung, exchange, reason: 'timeout' }, 500);
+          later(core, { type: 'request-failed', peer, lung, exchange, reason: 'timeout' }, 500);
         if (this.mute === core) return lost();
         const forced = core === 0 ? this.answerOf(message) : null;
         if (forced === 'never') return lost();
         const reply = forced ?? this.ask(other, message as SyncRequest<VerifiedRecord>);
         this.carried += recordsOf(message).length + recordsOf(reply).length;
         return later(core, {
-          type: 'answered',
+          type: 'response-received',
           peer,
           lung,
           exchange,
           message: reply as SyncReply<VerifiedRecord>,
         });
       }
-      case 'answer':
+      case 'send-response':
         this.#replies.get(effect.exchange)?.(effect.message);
         this.#replies.delete(effect.exchange);
         return;

@@ -92,7 +92,7 @@ function make(core: Core, answersMax = Infinity, leavesAfter = Infinity) {
       dispatch: (input) => {
         if (slices.length >= answersMax) return expected(null);
         for (const effect of core.step(input, { wallMs: 0, monotonicMs: 0 })) {
-          if (effect.type !== 'answer') continue;
+          if (effect.type !== 'send-response') continue;
           slices.push(recordsOf(effect.message).length);
           expected(effect.message);
         }

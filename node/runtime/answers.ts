@@ -103,7 +103,7 @@ export class Answers {
   #ask({ peer, lung, message }: Question, told: (reply: SyncReply | null) => void): void {
     const { driver } = this.#modules;
     const exchange = driver.expectAnswer(told);
-    driver.dispatch({ type: 'asked', peer, lung, exchange, message, recordsMax: SLICE_RECORDS });
+    driver.dispatch({ type: 'request-received', peer, lung, exchange, message, recordsMax: SLICE_RECORDS });
   }
 
   *#send({ peer, isAwaited, answer }: Question, reply: SyncReply | null): CooperativeTask<void> {

@@ -34,13 +34,13 @@ describe('the driver', () => {
     await store.asked(1);
     await turn();
     expect(isTold).toBe(false);
-    expect(sent.filter(({ type }) => type === 'ask')).toEqual([]);
+    expect(sent.filter(({ type }) => type === 'send-request')).toEqual([]);
     store.finish();
     expect((await writing).ok).toBe(true);
     // The writer hears first.
-    expect(sent.filter(({ type }) => type === 'ask')).toEqual([]);
+    expect(sent.filter(({ type }) => type === 'send-request')).toEqual([]);
     await turn();
-    expect(sent.filter(({ type }) => type === 'ask')).toHaveLength(1);
+    expect(sent.filter(({ type }) => type === 'send-request')).toHaveLength(1);
   });
 
   it('counts the records that wait behind a stalled flush', async () => {
@@ -254,7 +254,9 @@ describe('the driver', () => {
     store.finish();
     await Promise.all(writes);
     await turn();
-    const [ask] = sent.flatMap((effect) => (effect.type === 'ask' ? [decodeRequest(effect.bytes)] : []));
+    const [ask] = sent.flatMap((effect) =>
+      effect.type === 'send-request' ? [decodeRequest(effect.bytes)] : [],
+    );
     const told = ask?.type === 'transfer' ? ask.records : [];
     expect(told.map(({ id }) => id)).toEqual(stored.map(({ id }) => id));
     for (const record of told) expect(verifyRecord(record)).not.toBeNull();
@@ -391,7 +393,13 @@ describe('the driver', () => {
       const answers: (SyncReply | null)[] = [];
       const ask = (message: SyncRequest<VerifiedRecord>): void => {
         const exchange = driver.expectAnswer((reply) => answers.push(reply));
-        driver.dispatch({ type: 'asked', peer: testIdentity(2).id, lung: 'http', exchange, message });
+        driver.dispatch({
+          type: 'request-received',
+          peer: testIdentity(2).id,
+          lung: 'http',
+          exchange,
+          message,
+        });
       };
       const root = core.state.root();
       ask({ type: 'transfer', root, want: [k.id, l.id], records: [] });
@@ -420,7 +428,7 @@ describe('the driver', () => {
       const exchange = driver.expectAnswer((reply) => answers.push(reply));
       const offered = testRecord({ author: testIdentity(2), key: 'm' });
       driver.dispatch({
-        type: 'asked',
+        type: 'request-received',
         peer: testIdentity(2).id,
         lung: 'http',
         exchange,
@@ -499,7 +507,7 @@ describe('the driver', () => {
     await turn();
     await driver.flushed();
     await turn();
-    const asks = sent.filter((effect) => effect.type === 'ask');
+    const asks = sent.filter((effect) => effect.type === 'send-request');
     expect(asks.length).toBeGreaterThan(0);
     for (const { bytes } of asks) expect(bytes.length).toBeLessThan(1_048_576);
   });
@@ -569,7 +577,7 @@ describe('a write that waits for a member', () => {
     const root = core.state.root();
     const author = testIdentity(2);
     driver.dispatch({
-      type: 'asking',
+      type: 'request-arriving',
       peer: author.id,
       lung: 'http',
       records: [testRecord({ author, key: 'l' })],
@@ -581,11 +589,11 @@ describe('a write that waits for a member', () => {
     const { driver, store, sent, told, root } = await writing();
     store.finish();
     await store.asked(2);
-    for (const { peer, exchange, bytes } of sent.filter((effect) => effect.type === 'ask')) {
+    for (const { peer, exchange, bytes } of sent.filter((effect) => effect.type === 'send-request')) {
       const acknowledgement = testIdentity(2).sign(ackStatement(peer, offeredIn(decodeRequest(bytes))));
       const taken = { root, answered: 0, refused: 0, covered: [], records: [], acknowledgement };
       driver.dispatch({
-        type: 'answered',
+        type: 'response-received',
         peer,
         lung: 'http',
         exchange,
@@ -672,7 +680,7 @@ describe('gossiped records', () => {
     ],
     [
       'records of a session',
-      ({ driver }) => driver.dispatch({ type: 'asking', peer, lung: 'p2p', records: recordsOf(4) }),
+      ({ driver }) => driver.dispatch({ type: 'request-arriving', peer, lung: 'p2p', records: recordsOf(4) }),
     ],
     [
       'many bytes',
@@ -878,7 +886,7 @@ function linkPeer(driver: Driver): void {
   const peer = testIdentity(2).id;
   driver.dispatch({ type: 'lung', lung: 'http', state: 'up', reason: 'test' });
   driver.dispatch({ type: 'link', peer, lung: 'http', state: 'up', reason: 'test' });
-  driver.dispatch({ type: 'heard', peer, lung: 'http', rttMs: 1, beacon: null });
+  driver.dispatch({ type: 'peer-seen', peer, lung: 'http', rttMs: 1, beacon: null });
 }
 
 async function turn(): Promise<void> {

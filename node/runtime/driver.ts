@@ -156,7 +156,8 @@ export class Driver {
 
   #step(input: Input): void {
     const startedAt = performance.now();
-    if (input.type === 'asked' && recordsOf(input.message).length > 0) this.#offers.add(input.exchange);
+    if (input.type === 'request-received' && recordsOf(input.message).length > 0)
+      this.#offers.add(input.exchange);
     const effects = this.#modules.core.step(input, this.now());
     this.#modules.stepped?.((performance.now() - startedAt) / 1000);
     let changes: Extract<Effect, { readonly type: 'persist' }> | null = null;
@@ -310,8 +311,8 @@ export class Driver {
       case 'publish':
       case 'acknowledge':
       case 'relay':
-      case 'ask':
-      case 'answer':
+      case 'send-request':
+      case 'send-response':
         return this.#groupCommit.release(effect);
       case 'beat': {
         // Members take a heartbeat's root as stored, so it may be ahead of the disk by one flush only.
@@ -342,7 +343,7 @@ export class Driver {
       case 'reply':
         this.#removeWrite(effect.request)?.resolve({ ...effect.outcome, root: this.durableState.root });
         return;
-      case 'answer':
+      case 'send-response':
         return this.#answer(effect.exchange, effect.message);
       case 'publish': {
         const bytes = this.#encoded(() => encodeBatch(effect.records, effect.awaited));
@@ -353,12 +354,12 @@ export class Driver {
         return this.#lung('p2p', { ...effect, bytes: encodeAcknowledgement(effect) });
       case 'relay':
         return this.#lung('p2p', { type: 'acknowledge', peer: effect.peer, bytes: encodeRelayed(effect) });
-      case 'ask': {
+      case 'send-request': {
         const bytes = this.#encoded(() => encodeRequest(effect.message));
         if (bytes === null) return this.#unasked(effect, 'too_large');
         const { peer, lung, exchange } = effect;
         const timeoutMs = this.#options.exchangeTimeoutMs;
-        return this.#lung(lung, { type: 'ask', peer, exchange, bytes, timeoutMs });
+        return this.#lung(lung, { type: 'send-request', peer, exchange, bytes, timeoutMs });
       }
     }
   }
@@ -366,16 +367,16 @@ export class Driver {
   /** Performs an effect without the records that are not durable. A member that offered records is refused. */
   #sendDurable(effect: RecordEffect | Acknowledging): void {
     if (effect.type === 'acknowledge' || effect.type === 'relay') return;
-    if (effect.type === 'answer' && this.#offers.has(effect.exchange))
+    if (effect.type === 'send-response' && this.#offers.has(effect.exchange))
       return this.#answer(effect.exchange, null);
     const told = withoutUndurable(withRoot(effect, this.durableState.root), this.#groupCommit.undurable());
     if (told !== null) this.#send(told);
-    else if (effect.type === 'ask') this.#unasked(effect, 'not_durable');
+    else if (effect.type === 'send-request') this.#unasked(effect, 'not_durable');
   }
 
   /** Reports an unsent question to the core as unanswered. It does so in a later turn, as a lung would. */
-  #unasked({ peer, lung, exchange }: Effect & { type: 'ask' }, reason: string): void {
-    setImmediate(() => this.dispatch({ type: 'unanswered', peer, lung, exchange, reason }));
+  #unasked({ peer, lung, exchange }: Effect & { type: 'send-request' }, reason: string): void {
+    setImmediate(() => this.dispatch({ type: 'request-failed', peer, lung, exchange, reason }));
   }
 
   #answer(exchange: number, reply: SyncReply | null): void {

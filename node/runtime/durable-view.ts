@@ -23,11 +23,11 @@ export function seenOf(key: string, live: readonly SignedRecord[]): Seen {
 }
 
 /** Effects that carry records, or wait for them. */
-export type RecordEffect = Extract<Effect, { readonly type: 'publish' | 'ask' | 'answer' }>;
+export type RecordEffect = Extract<Effect, { readonly type: 'publish' | 'send-request' | 'send-response' }>;
 
 /** The effect with the root that the disk has. From an equal root, a member concludes that its records are stored. */
 export function withRoot(effect: RecordEffect, root: Digest): RecordEffect {
-  if (effect.type === 'ask') return { ...effect, message: { ...effect.message, root } };
+  if (effect.type === 'send-request') return { ...effect, message: { ...effect.message, root } };
   if (effect.type === 'publish' || effect.message.type === 'refused') return effect;
   return { ...effect, message: { ...effect.message, root } };
 }
@@ -44,7 +44,7 @@ export function withoutUndurable(
       const records = durable(effect.records);
       return records.length === 0 ? null : { ...effect, records };
     }
-    case 'ask': {
+    case 'send-request': {
       const { message } = effect;
       if (message.type === 'delta')
         return { ...effect, message: { ...message, records: durable(message.records) } };
@@ -52,7 +52,7 @@ export function withoutUndurable(
       const offered = recordsOf(message);
       return durable(offered).length < offered.length ? null : effect;
     }
-    case 'answer': {
+    case 'send-response': {
       const { message } = effect;
       switch (message.type) {
         case 'missing': {

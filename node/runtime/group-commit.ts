@@ -79,7 +79,7 @@ export const GROUP_COMMIT_DEFAULTS: GroupCommitOptions = {
 /** Effects that reveal records or promise something. They are held until their group is on disk. */
 export type HeldEffect = Extract<
   Effect,
-  { readonly type: 'reply' | 'publish' | 'acknowledge' | 'relay' | 'ask' | 'answer' }
+  { readonly type: 'reply' | 'publish' | 'acknowledge' | 'relay' | 'send-request' | 'send-response' }
 >;
 
 type Persist = Extract<Effect, { readonly type: 'persist' }>;

@@ -26,7 +26,7 @@ describe('the intake', () => {
   it('passes on verified records in the order of the message, whatever the order of the verdicts', async () => {
     const made = make();
     const records = recordsOf(10);
-    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
+    made.sink({ type: 'response-received', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
     await made.verifier.asked(3);
     expect(made.inputs).toEqual([]);
     for (const at of [2, 0, 1]) await made.verifier.tell(at);
@@ -37,11 +37,16 @@ describe('the intake', () => {
     const made = make();
     const records = recordsOf(20);
     const after = { author: author.id, sequence: 20 };
-    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records, after), rttMs: 1 });
-    expect(made.inputs).toMatchObject([{ type: 'arriving', exchange: 7, after, records: [] }]);
+    made.sink({ type: 'response-received', peer, exchange: 7, bytes: reply(records, after), rttMs: 1 });
+    expect(made.inputs).toMatchObject([{ type: 'response-arriving', exchange: 7, after, records: [] }]);
     await made.verifier.asked(5);
     for (const at of [1, 0, 2, 3, 4]) await made.verifier.tell(at);
-    expect(made.inputs.map(({ type }) => type)).toEqual(['arriving', 'arriving', 'arriving', 'answered']);
+    expect(made.inputs.map(({ type }) => type)).toEqual([
+      'response-arriving',
+      'response-arriving',
+      'response-arriving',
+      'response-received',
+    ]);
     const keys = records.map(({ key }) => key);
     expect(keysIn(made.inputs)).toEqual([[], keys.slice(0, 8), keys.slice(8, 16), keys.slice(16)]);
   });
@@ -49,7 +54,7 @@ describe('the intake', () => {
   it('keeps the order of the message across parts, when later records are verified first', async () => {
     const made = make();
     const records = recordsOf(20);
-    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
+    made.sink({ type: 'response-received', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
     await made.verifier.asked(5);
     for (const at of [1, 2, 3, 0, 4]) await made.verifier.tell(at);
     expect(keysIn(made.inputs).flat()).toEqual(records.map(({ key }) => key));
@@ -57,8 +62,8 @@ describe('the intake', () => {
 
   it('passes on pages in the order of arrival', async () => {
     const made = make();
-    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(recordsOf(3)), rttMs: 1 });
-    made.sink({ type: 'answered', peer, exchange: 8, bytes: reply([]), rttMs: 1 });
+    made.sink({ type: 'response-received', peer, exchange: 7, bytes: reply(recordsOf(3)), rttMs: 1 });
+    made.sink({ type: 'response-received', peer, exchange: 8, bytes: reply([]), rttMs: 1 });
     expect(made.inputs).toEqual([]);
     await made.verifier.tell(0);
     expect(made.inputs).toMatchObject([{ exchange: 7 }, { exchange: 8 }]);
@@ -66,19 +71,23 @@ describe('the intake', () => {
 
   it('lets a member’s gossip pass its page, and its heartbeats pass its gossip', async () => {
     const made = make();
-    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(recordsOf(3)), rttMs: 1 });
+    made.sink({ type: 'response-received', peer, exchange: 7, bytes: reply(recordsOf(3)), rttMs: 1 });
     made.sink({ type: 'gossip', peer, bytes: encodeBatch(recordsOf(1)) });
-    made.sink({ type: 'heard', peer, rttMs: 1, beacon: null });
+    made.sink({ type: 'peer-seen', peer, rttMs: 1, beacon: null });
     await made.verifier.tell(1);
-    expect(made.inputs.map(({ type }) => type)).toEqual(['heard', 'gossip']);
+    expect(made.inputs.map(({ type }) => type)).toEqual(['peer-seen', 'gossip']);
   });
 
   it('takes a member’s next push while the last one waits for the disk', () => {
     const records = recordsOf(1);
     const made = make(records);
     const bytes = encodeRequest({ type: 'transfer', root, want: [], records });
-    for (let n = 0; n < 3; n += 1) made.sink({ type: 'asked', peer, bytes, answer: () => {} });
-    expect(made.inputs.map(({ type }) => type)).toEqual(['asked', 'asked', 'asked']);
+    for (let n = 0; n < 3; n += 1) made.sink({ type: 'request-received', peer, bytes, answer: () => {} });
+    expect(made.inputs.map(({ type }) => type)).toEqual([
+      'request-received',
+      'request-received',
+      'request-received',
+    ]);
   });
 
   it('gives the verifier only some batches of a message at a time', async () => {
@@ -123,30 +132,40 @@ describe('the intake', () => {
     const made = make(records, OPTIONS.backlogBytesMax + 1);
     const answers: unknown[] = [];
     made.sink({ type: 'gossip', peer, bytes: encodeBatch(records) });
-    made.sink({ type: 'asked', peer, bytes: question(records), answer: (bytes) => answers.push(bytes) });
-    made.sink({ type: 'answered', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
-    expect(made.inputs.map(({ type }) => type)).toEqual(['asking', 'answered']);
+    made.sink({
+      type: 'request-received',
+      peer,
+      bytes: question(records),
+      answer: (bytes) => answers.push(bytes),
+    });
+    made.sink({ type: 'response-received', peer, exchange: 7, bytes: reply(records), rttMs: 1 });
+    expect(made.inputs.map(({ type }) => type)).toEqual(['request-arriving', 'response-received']);
     expect(answers).toEqual([null]);
     expect(made.events).toMatchObject([{ reason: 'disk_behind' }, { reason: 'disk_behind' }]);
   });
 
   it('reports that a member is asking before its records are verified', async () => {
     const made = make();
-    made.sink({ type: 'asked', peer, bytes: question(recordsOf(2)), answer: () => {} });
+    made.sink({ type: 'request-received', peer, bytes: question(recordsOf(2)), answer: () => {} });
     await made.verifier.asked(1);
-    expect(made.inputs.map(({ type }) => type)).toEqual(['asking']);
+    expect(made.inputs.map(({ type }) => type)).toEqual(['request-arriving']);
     await made.verifier.tell(0);
-    expect(made.inputs.map(({ type }) => type)).toEqual(['asking', 'asked']);
+    expect(made.inputs.map(({ type }) => type)).toEqual(['request-arriving', 'request-received']);
   });
 
   it('refuses a question with one wrong signature, because the answer refers to records by position', async () => {
     const made = make();
     const records = recordsOf(3);
     let answered: Uint8Array | null | undefined;
-    made.sink({ type: 'asked', peer, bytes: question(records), answer: (bytes) => (answered = bytes) });
+    made.sink({
+      type: 'request-received',
+      peer,
+      bytes: question(records),
+      answer: (bytes) => (answered = bytes),
+    });
     await made.verifier.asked(1);
     await made.verifier.tell(0, (record) => record.id !== records[1]?.id);
-    expect(made.inputs.map(({ type }) => type)).toEqual(['asking']);
+    expect(made.inputs.map(({ type }) => type)).toEqual(['request-arriving']);
     expect(answered).toBeNull();
   });
 
@@ -154,7 +173,7 @@ describe('the intake', () => {
     const made = make();
     const older = question(recordsOf(1)).fill(2, 0, 1);
     let answered: Uint8Array | null = null;
-    made.sink({ type: 'asked', peer, bytes: older, answer: (bytes) => (answered = bytes) });
+    made.sink({ type: 'request-received', peer, bytes: older, answer: (bytes) => (answered = bytes) });
     const text = Buffer.from('other_version_4_not_2');
     const length = Buffer.from([0, text.length]);
     expect(answered).toEqual(
@@ -166,7 +185,12 @@ describe('the intake', () => {
   it.each([[0], [2, 0], [16, 1], [255, 255, 255]])('refuses garbage without a word: %j …', (...bytes) => {
     const made = make();
     let answered: Uint8Array | null | undefined;
-    made.sink({ type: 'asked', peer, bytes: Uint8Array.from(bytes), answer: (one) => (answered = one) });
+    made.sink({
+      type: 'request-received',
+      peer,
+      bytes: Uint8Array.from(bytes),
+      answer: (one) => (answered = one),
+    });
     expect(answered).toBeNull();
   });
 
@@ -176,7 +200,12 @@ describe('the intake', () => {
     for (let n = 0; n < 3; n += 1) made.sink(gossip);
     const answers: unknown[] = [];
     for (const sink of [made.sink, made.overHttp, made.sink, made.overHttp])
-      sink({ type: 'asked', peer, bytes: question(recordsOf(1)), answer: (bytes) => answers.push(bytes) });
+      sink({
+        type: 'request-received',
+        peer,
+        bytes: question(recordsOf(1)),
+        answer: (bytes) => answers.push(bytes),
+      });
     made.sink({ ...gossip, peer: testIdentity(3).id });
     expect(answers).toEqual([null, null]);
     expect(made.events.map((event) => event.type === 'refused' && event.reason)).toEqual([
@@ -192,8 +221,8 @@ describe('the intake', () => {
   it('tells the core of a reply that it has no room for', () => {
     const made = make();
     for (const exchange of [7, 8, 9])
-      made.sink({ type: 'answered', peer, exchange, bytes: reply(recordsOf(1)), rttMs: 1 });
-    expect(made.inputs).toMatchObject([{ type: 'unanswered', exchange: 9 }]);
+      made.sink({ type: 'response-received', peer, exchange, bytes: reply(recordsOf(1)), rttMs: 1 });
+    expect(made.inputs).toMatchObject([{ type: 'request-failed', exchange: 9 }]);
   });
 });
 

@@ -60,7 +60,7 @@ export class Intake {
         if (event.state === 'up') this.#modules.met(event.peer, lung);
         return driver.dispatch({ type: 'link', peer: event.peer, lung, state: event.state, reason });
       }
-      case 'heard': {
+      case 'peer-seen': {
         const dispatch = (): void => driver.dispatch({ ...event, lung });
         // Over HTTP the request itself costs more than this step. A dropped heartbeat follows one that was heard.
         return lung === 'http' ? dispatch() : void scheduler.tryNow(event.peer, dispatch);
@@ -87,7 +87,7 @@ export class Intake {
           // The writer asks again for an acknowledgement that it misses.
           drop: () => undefined,
         });
-      case 'asked':
+      case 'request-received':
         return scheduler.submit(event.peer, {
           lane: 'questions',
           bytes: event.bytes.length,
@@ -95,7 +95,7 @@ export class Intake {
           handle: (cost) => this.#asked(lung, event, cost),
           drop: () => this.#refuseQuestion(lung, event),
         });
-      case 'answered':
+      case 'response-received':
         return scheduler.submit(event.peer, {
           lane: 'replies',
           bytes: event.bytes.length,
@@ -103,9 +103,9 @@ export class Intake {
           handle: () => this.#answered(lung, event),
           drop: () => this.#unanswered(lung, event, 'too_many_records_waiting'),
         });
-      case 'unanswered': {
+      case 'request-failed': {
         const { peer, exchange, reason, doubt = null } = event;
-        return driver.dispatch({ type: 'unanswered', peer, lung, exchange, reason, doubt });
+        return driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason, doubt });
       }
       case 'twin':
         return driver.dispatch(event);
@@ -143,19 +143,19 @@ export class Intake {
     if (input !== null) this.#modules.driver.dispatch(input);
   }
 
-  *#asked(lung: LungName, event: EventOf<'asked'>, cost: Cost): Task {
+  *#asked(lung: LungName, event: EventOf<'request-received'>, cost: Cost): Task {
     const { driver } = this.#modules;
     const { peer, bytes, answer, isAwaited = () => true } = event;
     if (this.#answers.isBehind(peer)) return this.#refuseQuestion(lung, event);
     const message = yield* this.#decoding(lung, peer, decodingRequest(bytes));
     if (message === null) return answer(versionRefusal(bytes));
     const offered = recordsOf(message);
-    if (offered.length > 0 && !isPush(message)) driver.dispatch({ type: 'asking', peer, lung });
+    if (offered.length > 0 && !isPush(message)) driver.dispatch({ type: 'request-arriving', peer, lung });
     const merged: VerifiedRecord[] = [];
     const received = { lung, peer, isRequested: false, records: offered };
     const rest = yield* this.#verification.verify(received, (records) => {
       merged.push(...records);
-      driver.dispatch({ type: 'asking', peer, lung, records });
+      driver.dispatch({ type: 'request-arriving', peer, lung, records });
     });
     const records = [...merged, ...(rest ?? [])];
     // The answer refers to records by position, and it would claim to have taken one that was refused.
@@ -164,28 +164,35 @@ export class Intake {
     yield* this.#answers.answer({ peer, lung, message: verified, isAwaited, answer }, cost);
   }
 
-  *#answered(lung: LungName, event: EventOf<'answered'>): Task {
+  *#answered(lung: LungName, event: EventOf<'response-received'>): Task {
     const { driver } = this.#modules;
     const { peer, exchange, bytes } = event;
     const message = yield* this.#decoding(lung, peer, decodingReply(bytes));
     if (message === null) return this.#unanswered(lung, event, 'broken_reply');
     const page = message.type === 'missing' ? message : null;
     const part = (records: readonly VerifiedRecord[]): void =>
-      driver.dispatch({ type: 'arriving', peer, lung, exchange, after: page?.after ?? null, records });
+      driver.dispatch({
+        type: 'response-arriving',
+        peer,
+        lung,
+        exchange,
+        after: page?.after ?? null,
+        records,
+      });
     // The core asks for the next page while this one is verified.
     if (page !== null && page.after !== null) part([]);
     const received = { lung, peer, isRequested: true, records: recordsOf(message) };
     const records = yield* this.#verification.verify(received, page === null ? undefined : part);
     if (records === null) return this.#unanswered(lung, event, 'too_many_records_waiting');
     const verified = 'records' in message ? { ...message, records } : message;
-    driver.dispatch({ type: 'answered', peer, lung, exchange, message: verified });
+    driver.dispatch({ type: 'response-received', peer, lung, exchange, message: verified });
   }
 
-  #unanswered(lung: LungName, { peer, exchange }: EventOf<'answered'>, reason: string): void {
-    this.#modules.driver.dispatch({ type: 'unanswered', peer, lung, exchange, reason });
+  #unanswered(lung: LungName, { peer, exchange }: EventOf<'response-received'>, reason: string): void {
+    this.#modules.driver.dispatch({ type: 'request-failed', peer, lung, exchange, reason });
   }
 
-  #refuseQuestion(lung: LungName, { peer, answer }: EventOf<'asked'>): void {
+  #refuseQuestion(lung: LungName, { peer, answer }: EventOf<'request-received'>): void {
     this.#refuse(lung, peer, 'too_many_questions');
     answer(null);
   }

@@ -47,7 +47,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'tells members that it has on disk what it has not',
     point: 'persist-first',
-    code: sendsFirst('answer'),
+    code: sendsFirst('send-response'),
     seedsMax: 10,
     broken: ['P1'],
   },

@@ -17,23 +17,23 @@ export function describeInput(input: Input, nameOf: NameOf): string | null {
       return `hears from ${nameOf(input.peer)} that its gossip is on disk`;
     case 'relayed':
       return `gets ${count(input.signatures.length, 'acknowledgement')} of others from ${nameOf(input.peer)}`;
-    case 'asked':
+    case 'request-received':
       return `is asked by ${nameOf(input.peer)} over ${LUNGS[input.lung]}: ${describeMessage(input.message)}`;
-    case 'answered':
+    case 'response-received':
       return `is answered by ${nameOf(input.peer)} over ${LUNGS[input.lung]}: ${describeMessage(input.message)}`;
-    case 'arriving':
+    case 'response-arriving':
       if (input.records.length === 0) return null;
       return `has checked the first ${count(input.records.length, 'record')} of an answer by ${nameOf(input.peer)}`;
-    case 'unanswered':
+    case 'request-failed':
       return `gets no answer from ${nameOf(input.peer)} over ${LUNGS[input.lung]}: ${input.reason}`;
     case 'start':
     case 'timer':
     case 'lung':
     case 'link':
-    case 'heard':
+    case 'peer-seen':
     case 'silent':
     case 'write':
-    case 'asking':
+    case 'request-arriving':
     case 'certified':
     case 'twin':
     case 'force':

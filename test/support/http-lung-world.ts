@@ -54,7 +54,7 @@ export interface TestServer {
   /** number of polls that wait for another root now */
   held: number;
   /** answers exchanges; by default with the bytes reversed */
-  onAsked: (event: Extract<LungEvent, { type: 'asked' }>) => void;
+  onAsked: (event: Extract<LungEvent, { type: 'request-received' }>) => void;
   readonly server: Server;
 }
 
@@ -96,7 +96,7 @@ export class World {
     const events: LungEvent[] = [];
     const sink = (event: LungEvent): void => {
       events.push(event);
-      if (event.type === 'asked') state.onAsked(event);
+      if (event.type === 'request-received') state.onAsked(event);
     };
     const app = express();
     app.disable('etag');

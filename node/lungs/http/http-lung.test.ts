@@ -39,16 +39,16 @@ describe('HttpLung', () => {
   it('finds out which member answers at a URL', async () => {
     const server = await world.server();
     const { lung, events } = await world.lung({ urls: [`${server.url}/`] });
-    const heard = await eventually(() => eventsOf(events, 'heard')[0]);
+    const heard = await eventually(() => eventsOf(events, 'peer-seen')[0]);
     expect(events[0]).toEqual({ type: 'link', peer: PEER, state: 'up', address: server.url });
     expect(heard).toMatchObject({ peer: PEER, beacon: { root: ROOT_A, records: 7 } });
     expect(heard.rttMs).toBeGreaterThan(0);
     expect(lung.urlOf(PEER)).toBe(server.url);
     expect(lung.urls()).toEqual([server.url]);
     lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-    await eventually(() => eventsOf(events, 'heard')[1]);
+    await eventually(() => eventsOf(events, 'peer-seen')[1]);
     const askerHeard = {
-      type: 'heard',
+      type: 'peer-seen',
       peer: SELF,
       rttMs: null,
       beacon: null,
@@ -114,12 +114,12 @@ describe('HttpLung', () => {
     const [asker, answerer] = [new Traffic(), new Traffic()];
     const server = await world.server({ onBytes: answerer.count });
     const { lung, events } = await world.lung({ urls: [server.url], onBytes: asker.count });
-    await eventually(() => eventsOf(events, 'heard')[0]);
+    await eventually(() => eventsOf(events, 'peer-seen')[0]);
     lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-    await eventually(() => eventsOf(events, 'heard')[1]);
+    await eventually(() => eventsOf(events, 'peer-seen')[1]);
     const bytes = new Uint8Array(100_000).fill(1);
-    lung.perform({ type: 'ask', peer: PEER, exchange: 1, bytes, timeoutMs: 5000 });
-    await eventually(() => eventsOf(events, 'answered')[0]);
+    lung.perform({ type: 'send-request', peer: PEER, exchange: 1, bytes, timeoutMs: 5000 });
+    await eventually(() => eventsOf(events, 'response-received')[0]);
     const mirrored = (key: string): string =>
       key.replace('in', 'OUT').replace('out', 'in').replace('OUT', 'out');
     await eventually(() => answerer.bytes.size === 6);
@@ -206,7 +206,7 @@ describe('HttpLung', () => {
     const server = await world.server();
     const second = await world.proxy(server.url, (answer) => answer);
     const { lung, events } = await world.lung({ urls: [server.url, second] });
-    await eventually(() => eventsOf(events, 'heard').length === 2);
+    await eventually(() => eventsOf(events, 'peer-seen').length === 2);
     expect(eventsOf(events, 'link')).toHaveLength(1);
     expect(lung.urls()).toHaveLength(1);
   });
@@ -220,7 +220,7 @@ describe('HttpLung', () => {
     const { lung, events } = await world.lung({ urls: [second] });
     await eventually(() => lung.urlOf(PEER) === second);
     lung.addAddress(server.url);
-    await eventually(() => eventsOf(events, 'heard').length === 2);
+    await eventually(() => eventsOf(events, 'peer-seen').length === 2);
     isSilent = true;
     for (let n = 1; n <= 3; n += 1) {
       expect(lung.isAnswering(PEER)).toBe(n === 1);
@@ -245,13 +245,13 @@ describe('HttpLung', () => {
     it('receive 304 for the same root, and 200 for another one', async () => {
       const { lung, events, server } = await linked();
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-      const same = await eventually(() => eventsOf(events, 'heard')[1]);
+      const same = await eventually(() => eventsOf(events, 'peer-seen')[1]);
       expect(same).toMatchObject({ peer: PEER, beacon: { root: ROOT_A, records: 7 } });
       expect(same.rttMs).toBeGreaterThan(0);
       server.root = ROOT_B;
       server.records = null;
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-      const unlike = await eventually(() => eventsOf(events, 'heard')[2]);
+      const unlike = await eventually(() => eventsOf(events, 'peer-seen')[2]);
       expect(unlike).toMatchObject({ peer: PEER, beacon: { root: ROOT_B, records: 3 } });
     });
 
@@ -261,7 +261,7 @@ describe('HttpLung', () => {
       const server = await world.server({ clock });
       const { lung, events } = await world.lung({ urls: [server.url] });
       const aheadIn = async (n: number): Promise<number> => {
-        const heard = await eventually(() => eventsOf(events, 'heard')[n]);
+        const heard = await eventually(() => eventsOf(events, 'peer-seen')[n]);
         return Math.round(((heard.beacon?.wallMs ?? 0) - Date.now()) / 600_000);
       };
       expect(await aheadIn(0)).toBe(6);
@@ -278,9 +278,9 @@ describe('HttpLung', () => {
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 10_000 });
       await eventually(() => server.held === 1);
       server.root = ROOT_B;
-      const heard = await eventually(() => eventsOf(events, 'heard')[1]);
+      const heard = await eventually(() => eventsOf(events, 'peer-seen')[1]);
       expect(heard).toEqual({
-        type: 'heard',
+        type: 'peer-seen',
         peer: PEER,
         rttMs: null,
         beacon: {
@@ -300,7 +300,7 @@ describe('HttpLung', () => {
     it('are held no longer than requested', async () => {
       const { lung, events } = await linked();
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 50 });
-      const heard = await eventually(() => eventsOf(events, 'heard')[1]);
+      const heard = await eventually(() => eventsOf(events, 'peer-seen')[1]);
       expect(heard).toMatchObject({ rttMs: null, beacon: { root: ROOT_A } });
     });
 
@@ -310,7 +310,7 @@ describe('HttpLung', () => {
       await eventually(() => server.held === 1);
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_B, waitMs: 0 });
       await eventually(() => server.held === 0);
-      await eventually(() => eventsOf(events, 'heard')[1]);
+      await eventually(() => eventsOf(events, 'peer-seen')[1]);
       expect(eventsOf(events, 'silent')).toEqual([]);
     });
 
@@ -335,7 +335,7 @@ describe('HttpLung', () => {
       for (let n = 2; n <= 6; n += 1) {
         server.server.closeIdleConnections();
         lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-        await eventually(() => eventsOf(events, 'heard').length === n);
+        await eventually(() => eventsOf(events, 'peer-seen').length === n);
       }
       expect(eventsOf(events, 'silent')).toEqual([]);
     });
@@ -344,7 +344,7 @@ describe('HttpLung', () => {
       const { lung, events } = await linked();
       lung.perform({ type: 'reset', peer: PEER });
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-      await eventually(() => eventsOf(events, 'heard')[1]);
+      await eventually(() => eventsOf(events, 'peer-seen')[1]);
     });
 
     it('refuse an answer that is too large or not a state', async () => {
@@ -363,43 +363,49 @@ describe('HttpLung', () => {
   describe('exchanges', () => {
     it('carry a message and its answer', async () => {
       const { lung, events, server } = await linked();
-      lung.perform({ type: 'ask', peer: PEER, exchange: 5, bytes: Uint8Array.of(1, 2, 3), timeoutMs: 5000 });
-      const answered = await eventually(() => eventsOf(events, 'answered')[0]);
+      lung.perform({
+        type: 'send-request',
+        peer: PEER,
+        exchange: 5,
+        bytes: Uint8Array.of(1, 2, 3),
+        timeoutMs: 5000,
+      });
+      const answered = await eventually(() => eventsOf(events, 'response-received')[0]);
       expect(answered).toMatchObject({ peer: PEER, exchange: 5 });
       expect(Uint8Array.from(answered.bytes)).toEqual(Uint8Array.of(3, 2, 1));
-      const asked = eventsOf(server.events, 'asked')[0];
+      const asked = eventsOf(server.events, 'request-received')[0];
       expect(asked?.peer).toBe(SELF);
     });
 
     it('carry the largest message and none larger', async () => {
       const { lung, events } = await linked();
       const bytes = new Uint8Array(EXCHANGE_BYTES_MAX).fill(7);
-      lung.perform({ type: 'ask', peer: PEER, exchange: 1, bytes, timeoutMs: 10_000 });
-      const answered = await eventually(() => eventsOf(events, 'answered')[0]);
+      lung.perform({ type: 'send-request', peer: PEER, exchange: 1, bytes, timeoutMs: 10_000 });
+      const answered = await eventually(() => eventsOf(events, 'response-received')[0]);
       expect(answered.bytes.length).toBe(EXCHANGE_BYTES_MAX);
       lung.perform({
-        type: 'ask',
+        type: 'send-request',
         peer: PEER,
         exchange: 2,
         bytes: new Uint8Array(EXCHANGE_BYTES_MAX + 1),
         timeoutMs: 10_000,
       });
-      const unanswered = await eventually(() => eventsOf(events, 'unanswered')[0]);
+      const unanswered = await eventually(() => eventsOf(events, 'request-failed')[0]);
       expect(unanswered).toMatchObject({ exchange: 2 });
     });
 
     it('stay unanswered when the member refuses, is unknown or is too slow', async () => {
       const { lung, events, server } = await linked();
       const ask = (exchange: number, peer = PEER): void =>
-        lung.perform({ type: 'ask', peer, exchange, bytes: Uint8Array.of(1), timeoutMs: 200 });
+        lung.perform({ type: 'send-request', peer, exchange, bytes: Uint8Array.of(1), timeoutMs: 200 });
       server.onAsked = ({ answer }) => answer(null);
       ask(1);
-      await eventually(() => eventsOf(events, 'unanswered').length === 1);
+      await eventually(() => eventsOf(events, 'request-failed').length === 1);
       ask(2, OTHER);
       server.onAsked = () => undefined;
       ask(3);
-      await eventually(() => eventsOf(events, 'unanswered').length === 3);
-      expect(eventsOf(events, 'unanswered').map(({ exchange, reason }) => [exchange, reason])).toEqual([
+      await eventually(() => eventsOf(events, 'request-failed').length === 3);
+      expect(eventsOf(events, 'request-failed').map(({ exchange, reason }) => [exchange, reason])).toEqual([
         [1, 'answered 422'],
         [2, 'no address known'],
         [3, 'timeout'],
@@ -409,14 +415,14 @@ describe('HttpLung', () => {
     it('that are refused unread leave the connection to the next request', async () => {
       const server = await world.server({ sync: { exchangesMax: 0 } });
       const { lung, events } = await world.lung({ urls: [server.url] });
-      await eventually(() => eventsOf(events, 'heard')[0]);
+      await eventually(() => eventsOf(events, 'peer-seen')[0]);
       const bytes = new Uint8Array(EXCHANGE_BYTES_MAX);
-      lung.perform({ type: 'ask', peer: PEER, exchange: 1, bytes, timeoutMs: 10_000 });
-      const unanswered = await eventually(() => eventsOf(events, 'unanswered')[0]);
+      lung.perform({ type: 'send-request', peer: PEER, exchange: 1, bytes, timeoutMs: 10_000 });
+      const unanswered = await eventually(() => eventsOf(events, 'request-failed')[0]);
       expect(unanswered.reason).toBe('answered 503');
-      const before = eventsOf(events, 'heard').length;
+      const before = eventsOf(events, 'peer-seen').length;
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-      await eventually(() => eventsOf(events, 'heard').length > before);
+      await eventually(() => eventsOf(events, 'peer-seen').length > before);
       expect(eventsOf(events, 'silent')).toEqual([]);
     });
 
@@ -485,21 +491,27 @@ describe('HttpLung', () => {
       const first = await world.server();
       const { port } = first.server.address() as AddressInfo;
       const { lung, events } = await world.lung({ urls: [first.url] });
-      await eventually(() => eventsOf(events, 'heard')[0]);
+      await eventually(() => eventsOf(events, 'peer-seen')[0]);
       await new Promise((resolve) => first.server.close(resolve).closeAllConnections());
       const again = await world.server({ port });
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_A, waitMs: 0 });
-      await eventually(() => eventsOf(events, 'heard')[1]);
+      await eventually(() => eventsOf(events, 'peer-seen')[1]);
       expect(eventsOf(events, 'silent')).toEqual([]);
-      expect(again.events).toMatchObject([{ type: 'heard', peer: SELF }]);
+      expect(again.events).toMatchObject([{ type: 'peer-seen', peer: SELF }]);
     });
 
     it('survives clocks that are days apart', async () => {
       const server = await world.server({ clock: clockOff(3 * 86_400_000) });
       const { lung, events } = await world.lung({ urls: [server.url] });
-      await eventually(() => eventsOf(events, 'heard')[0]);
-      lung.perform({ type: 'ask', peer: PEER, exchange: 1, bytes: Uint8Array.of(1), timeoutMs: 5000 });
-      await eventually(() => eventsOf(events, 'answered')[0]);
+      await eventually(() => eventsOf(events, 'peer-seen')[0]);
+      lung.perform({
+        type: 'send-request',
+        peer: PEER,
+        exchange: 1,
+        bytes: Uint8Array.of(1),
+        timeoutMs: 5000,
+      });
+      await eventually(() => eventsOf(events, 'response-received')[0]);
       expect(eventsOf(server.events, 'refused')).toEqual([]);
       expect(eventsOf(events, 'refused')).toEqual([]);
     });
@@ -519,14 +531,14 @@ describe('HttpLung', () => {
       lung.perform({ type: 'poll', peer: PEER, root: ROOT_B, waitMs: 0 });
       await eventually(() => lung.urlOf(OTHER) === url);
       await eventually(() => eventsOf(events, 'silent')[0]);
-      await eventually(() => eventsOf(events, 'heard')[0]);
+      await eventually(() => eventsOf(events, 'peer-seen')[0]);
       expect(events).toMatchObject([
         { type: 'silent', peer: PEER, reason: 'another member answered' },
         { type: 'link', peer: PEER, state: 'down' },
         { type: 'link', peer: OTHER, state: 'up', address: url },
-        { type: 'heard', peer: OTHER, beacon: { root: ROOT_A } },
+        { type: 'peer-seen', peer: OTHER, beacon: { root: ROOT_A } },
       ]);
-      expect(second.events).toMatchObject([{ type: 'heard', peer: SELF }]);
+      expect(second.events).toMatchObject([{ type: 'peer-seen', peer: SELF }]);
       expect(lung.urlOf(PEER)).toBeNull();
     });
   });
@@ -593,7 +605,12 @@ describe('HttpLung', () => {
     await new Promise((resolve) => server.server.close(resolve));
     expect(events).toHaveLength(before);
     let answer: Uint8Array | null | undefined;
-    lung.sink({ type: 'asked', peer: PEER, bytes: Uint8Array.of(1), answer: (bytes) => (answer = bytes) });
+    lung.sink({
+      type: 'request-received',
+      peer: PEER,
+      bytes: Uint8Array.of(1),
+      answer: (bytes) => (answer = bytes),
+    });
     expect(answer).toBeNull();
   });
 
@@ -606,7 +623,7 @@ describe('HttpLung', () => {
     const server = await world.server();
     const url = tamper === null ? server.url : await world.proxy(server.url, tamper);
     const lung = await world.lung({ urls: [url], ...options });
-    await eventually(() => eventsOf(lung.events, 'heard')[0]);
+    await eventually(() => eventsOf(lung.events, 'peer-seen')[0]);
     return { ...lung, server };
   }
 });

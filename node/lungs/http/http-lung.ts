@@ -57,7 +57,7 @@ export interface HttpLungModules {
 export type HttpLungOptions = HttpLungSettings & Partial<HttpLungTuning>;
 
 type PollEffect = Extract<LungEffect, { type: 'poll' }>;
-type AskEffect = Extract<LungEffect, { type: 'ask' }>;
+type AskEffect = Extract<LungEffect, { type: 'send-request' }>;
 
 /** Performs `poll`, `ask` and `reset`. It asserts that it gets no other effect. */
 export class HttpLung implements Lung {
@@ -123,7 +123,7 @@ export class HttpLung implements Lung {
     switch (effect.type) {
       case 'poll':
         return this.#poll(effect);
-      case 'ask':
+      case 'send-request':
         return this.#ask(effect);
       case 'reset':
         this.#endpoints.endpointOf(effect.peer)?.agent.destroy();
@@ -246,7 +246,7 @@ export class HttpLung implements Lung {
       if (reason !== null || answer.kind !== 'authenticated' || beacon === null)
         this.#emit({ type: 'silent', peer, reason: reason ?? 'an answer that is not a state' });
       else {
-        this.#emit({ type: 'heard', peer, rttMs: isHeld ? null : answer.rttMs, beacon });
+        this.#emit({ type: 'peer-seen', peer, rttMs: isHeld ? null : answer.rttMs, beacon });
       }
     });
   }
@@ -254,11 +254,11 @@ export class HttpLung implements Lung {
   #ask({ peer, exchange, bytes, timeoutMs }: AskEffect): void {
     const endpoint = this.#endpoints.endpointOf(peer);
     const unanswered = (reason: string, doubt: SizeFailure = null): void =>
-      this.#emit({ type: 'unanswered', peer, exchange, reason, doubt });
+      this.#emit({ type: 'request-failed', peer, exchange, reason, doubt });
     if (endpoint === undefined || bytes.length > EXCHANGE_BYTES_MAX) {
       const reason =
         endpoint === undefined ? 'no address known' : `a message of ${bytes.length} bytes is too large`;
-      this.#emitLater({ type: 'unanswered', peer, exchange, reason });
+      this.#emitLater({ type: 'request-failed', peer, exchange, reason });
       return;
     }
     const call: Call = {
@@ -279,9 +279,9 @@ export class HttpLung implements Lung {
       if (answer.kind === 'aborted') return;
       if (reason !== null || answer.kind !== 'authenticated')
         return unanswered(reason ?? 'no answer', doubtOf(answer));
-      this.#emit({ type: 'heard', peer, rttMs: null, beacon: null });
+      this.#emit({ type: 'peer-seen', peer, rttMs: null, beacon: null });
       if (answer.status !== 200) return unanswered(`answered ${answer.status}`);
-      this.#emit({ type: 'answered', peer, exchange, bytes: answer.body, rttMs: answer.rttMs });
+      this.#emit({ type: 'response-received', peer, exchange, bytes: answer.body, rttMs: answer.rttMs });
     });
   }
 
@@ -319,6 +319,6 @@ export class HttpLung implements Lung {
 
   #emit(event: LungEvent): void {
     if (this.#sink !== null && !this.#isStopped) this.#sink(event);
-    else if (event.type === 'asked') event.answer(null);
+    else if (event.type === 'request-received') event.answer(null);
   }
 }

@@ -149,8 +149,14 @@ describe('membership', () => {
       bootstrap: a.lung.listenMultiaddrs(),
     });
     await until('connected for a while', () => {
-      a.lung.perform({ type: 'ask', peer: b.id, exchange: 1, bytes: new Uint8Array(1), timeoutMs: 500 });
-      return b.all('asked').length >= 20;
+      a.lung.perform({
+        type: 'send-request',
+        peer: b.id,
+        exchange: 1,
+        bytes: new Uint8Array(1),
+        timeoutMs: 500,
+      });
+      return b.all('request-received').length >= 20;
     });
     expect([...a.all('link'), ...b.all('link')]).toEqual([]);
   });
@@ -245,7 +251,7 @@ describe('starting', () => {
       const b = await make(2, [...a.lung.listenMultiaddrs(), '/ip4/127.0.0.1/tcp/9']);
       await linked(a, b);
       a.lung.perform({ type: 'beat', peer: b.id, beacon: beaconOf('a', 1) });
-      a.lung.perform({ type: 'ask', peer: b.id, exchange: 1, bytes: new Uint8Array(9), timeoutMs: 60000 });
+      a.lung.perform({ type: 'send-request', peer: b.id, exchange: 1, bytes: new Uint8Array(9), timeoutMs: 60000 });
       await Promise.all([a.lung.stop(), b.lung.stop()]);
       console.log('stopped');`;
     const run = promisify(execFile);
@@ -372,7 +378,13 @@ describe('what members ask each other besides gossip', () => {
     const b = await started(2, { bootstrap: a.lung.listenMultiaddrs() });
     await linked(a, b);
     b.onAsked = () => new Uint8Array(300);
-    a.lung.perform({ type: 'ask', peer: b.id, exchange: 1, bytes: new Uint8Array(200), timeoutMs: 5000 });
+    a.lung.perform({
+      type: 'send-request',
+      peer: b.id,
+      exchange: 1,
+      bytes: new Uint8Array(200),
+      timeoutMs: 5000,
+    });
     a.lung.perform({ type: 'publish', bytes: new Uint8Array(1000) });
     b.lung.perform({ type: 'publish', bytes: new Uint8Array(500) });
     a.lung.perform({ type: 'beat', peer: b.id, beacon: beaconOf('a', 1) });
@@ -396,15 +408,15 @@ describe('a long answer over a slow line', () => {
     answerer.onAsked = () => new Uint8Array(1_000_000);
     proxy.slow(2_000_000);
     asker.lung.perform({
-      type: 'ask',
+      type: 'send-request',
       peer: answerer.id,
       exchange: 1,
       bytes: new Uint8Array(10),
       timeoutMs: 9_000,
     });
-    await until('it is answered', () => asker.all('answered').length === 1);
-    const whole = asker.events.findIndex(({ type }) => type === 'answered');
-    const signs = asker.events.slice(0, whole).filter(({ type }) => type === 'heard');
+    await until('it is answered', () => asker.all('response-received').length === 1);
+    const whole = asker.events.findIndex(({ type }) => type === 'response-received');
+    const signs = asker.events.slice(0, whole).filter(({ type }) => type === 'peer-seen');
     expect(signs.length).toBeGreaterThanOrEqual(4);
   });
 });
@@ -464,7 +476,7 @@ describe('healing', () => {
     expect([a.events.filter(isUp).length, b.events.filter(isUp).length]).toEqual([1, 1]);
     // After the last `down`, nothing that arrived counts as evidence, because no large message has passed.
     const since = b.events.findLastIndex((event) => event.type === 'link' && event.state === 'down');
-    expect(b.events.slice(since).filter(({ type }) => type === 'heard')).toEqual([]);
+    expect(b.events.slice(since).filter(({ type }) => type === 'peer-seen')).toEqual([]);
     proxy.heal();
     await until('up again', () => [a, b].every(({ events }) => events.filter(isUp).length === 2), 15_000);
     await gossipFlows(a, b);
@@ -474,9 +486,15 @@ describe('healing', () => {
   it('answers within the timeout when the path is a black hole', async () => {
     const { a, b, proxy } = await proxied();
     proxy.silence();
-    a.lung.perform({ type: 'ask', peer: b.id, exchange: 1, bytes: new Uint8Array(8), timeoutMs: 200 });
-    await until('unanswered', () => a.all('unanswered').length > 0);
-    expect(a.all('unanswered')).toEqual([expect.objectContaining({ exchange: 1 })]);
+    a.lung.perform({
+      type: 'send-request',
+      peer: b.id,
+      exchange: 1,
+      bytes: new Uint8Array(8),
+      timeoutMs: 200,
+    });
+    await until('unanswered', () => a.all('request-failed').length > 0);
+    expect(a.all('request-failed')).toEqual([expect.objectContaining({ exchange: 1 })]);
   });
 
   it('stops while the path is a black hole', async () => {

@@ -201,10 +201,10 @@ export class P2pLung implements Lung {
       case 'beat':
         running?.beats.beat(effect.peer, effect.beacon);
         return;
-      case 'ask':
+      case 'send-request':
         if (running === null) {
           const { peer, exchange } = effect;
-          this.#later(() => this.#emit({ type: 'unanswered', peer, exchange, reason: 'not started' }));
+          this.#later(() => this.#emit({ type: 'request-failed', peer, exchange, reason: 'not started' }));
         } else {
           this.#count('out', 'exchange', effect.bytes.length);
           void running.exchanges.ask({
@@ -337,9 +337,10 @@ export class P2pLung implements Lung {
         },
         onAnswered: (peer, exchange, bytes, rttMs) => {
           this.#received(peer, 'exchange', bytes);
-          this.#emit({ type: 'answered', peer, exchange, bytes, rttMs });
+          this.#emit({ type: 'response-received', peer, exchange, bytes, rttMs });
         },
-        onUnanswered: (peer, exchange, reason) => this.#emit({ type: 'unanswered', peer, exchange, reason }),
+        onUnanswered: (peer, exchange, reason) =>
+          this.#emit({ type: 'request-failed', peer, exchange, reason }),
         onRefused: onRefusedMessage,
         onProgress: (peer) => this.#lastSeen.traffic(peer),
       },
@@ -447,7 +448,7 @@ export class P2pLung implements Lung {
 
   #asked(peer: NodeId, bytes: Uint8Array, answer: Answer, isAwaited: () => boolean): void {
     let answered = false;
-    const asked = { type: 'asked', peer, bytes, isAwaited } as const;
+    const asked = { type: 'request-received', peer, bytes, isAwaited } as const;
     this.#emit({
       ...asked,
       answer: (reply, taken) => {

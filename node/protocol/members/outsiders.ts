@@ -84,9 +84,9 @@ export class Outsiders {
   reject(input: Spoken): void {
     const { step } = this.#modules;
     if (input.type === 'link') return this.#rejectLink(input);
-    if (input.type !== 'asked') return;
+    if (input.type !== 'request-received') return;
     step.output({
-      type: 'answer',
+      type: 'send-response',
       exchange: input.exchange,
       message: { type: 'refused', reason: 'not_admitted' },
     });

@@ -356,7 +356,7 @@ class Node {
   }
 
   hears(peer: NodeId): boolean {
-    return !this.roster.rejects({ type: 'heard', peer, lung: 'p2p', rttMs: null, beacon: null });
+    return !this.roster.rejects({ type: 'peer-seen', peer, lung: 'p2p', rttMs: null, beacon: null });
   }
 
   learns(records: readonly SignedRecord[]): void {

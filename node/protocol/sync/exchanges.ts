@@ -60,7 +60,7 @@ export class Exchanges {
     const exchange = this.#next++;
     this.#underWay.set(exchange, { ...purpose, peer, lung, sent: loadOf(message) });
     // mutation point: ask-peer
-    this.#modules.step.output({ type: 'ask', peer, lung, exchange, message });
+    this.#modules.step.output({ type: 'send-request', peer, lung, exchange, message });
   }
 
   /** Sends records in a transfer that requests none. */

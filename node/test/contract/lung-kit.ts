@@ -65,7 +65,7 @@ export class Recorded {
   async start(): Promise<void> {
     await this.lung.start((event) => {
       this.events.push(event);
-      if (event.type !== 'asked') return;
+      if (event.type !== 'request-received') return;
       const reply = this.onAsked(event.bytes);
       if (reply !== undefined) event.answer(reply);
     });

@@ -52,65 +52,77 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
     it('carries a question and brings back its answer with the round trip', async () => {
       const { a, b } = await pair();
       b.onAsked = (question) => bytes(`${text(question)}!`);
-      a.lung.perform({ type: 'ask', peer: b.id, exchange: 7, bytes: bytes('who'), timeoutMs: 5000 });
-      await until('answered', () => a.all('answered').length > 0);
-      const [event] = a.all('answered');
+      a.lung.perform({ type: 'send-request', peer: b.id, exchange: 7, bytes: bytes('who'), timeoutMs: 5000 });
+      await until('answered', () => a.all('response-received').length > 0);
+      const [event] = a.all('response-received');
       expect(event).toEqual(expect.objectContaining({ peer: b.id, exchange: 7 }));
       expect(text(event?.bytes ?? new Uint8Array(0))).toBe('who!');
       expect(event?.rttMs).toBeGreaterThanOrEqual(0);
-      expect(b.all('asked').map((asked) => asked.peer)).toEqual([a.id]);
+      expect(b.all('request-received').map((asked) => asked.peer)).toEqual([a.id]);
     });
 
     it('carries the largest message there and back', async () => {
       const { a, b } = await pair();
       b.onAsked = (question) => question;
       a.lung.perform({
-        type: 'ask',
+        type: 'send-request',
         peer: b.id,
         exchange: 1,
         bytes: new Uint8Array(EXCHANGE_BYTES_MAX).fill(5),
         timeoutMs: 10_000,
       });
-      await until('answered', () => a.all('answered').length > 0);
-      expect(a.all('answered')[0]?.bytes.length).toBe(EXCHANGE_BYTES_MAX);
+      await until('answered', () => a.all('response-received').length > 0);
+      expect(a.all('response-received')[0]?.bytes.length).toBe(EXCHANGE_BYTES_MAX);
     });
 
     it('says that a refused question stays unanswered', async () => {
       const { a, b } = await pair();
       b.onAsked = () => null;
-      a.lung.perform({ type: 'ask', peer: b.id, exchange: 8, bytes: bytes('who'), timeoutMs: 5000 });
-      await until('unanswered', () => a.all('unanswered').length > 0);
-      expect(a.all('unanswered')[0]).toEqual(expect.objectContaining({ peer: b.id, exchange: 8 }));
+      a.lung.perform({ type: 'send-request', peer: b.id, exchange: 8, bytes: bytes('who'), timeoutMs: 5000 });
+      await until('unanswered', () => a.all('request-failed').length > 0);
+      expect(a.all('request-failed')[0]).toEqual(expect.objectContaining({ peer: b.id, exchange: 8 }));
     });
 
     it('gives a silent peer no more than the time-out', async () => {
       const { a, b } = await pair();
       b.onAsked = () => undefined;
-      a.lung.perform({ type: 'ask', peer: b.id, exchange: 9, bytes: bytes('who'), timeoutMs: 100 });
-      await until('unanswered', () => a.all('unanswered').length > 0);
-      expect(a.all('unanswered')[0]).toEqual(expect.objectContaining({ exchange: 9, reason: 'timeout' }));
+      a.lung.perform({ type: 'send-request', peer: b.id, exchange: 9, bytes: bytes('who'), timeoutMs: 100 });
+      await until('unanswered', () => a.all('request-failed').length > 0);
+      expect(a.all('request-failed')[0]).toEqual(expect.objectContaining({ exchange: 9, reason: 'timeout' }));
     });
 
     it('says that nobody answers a question to an unknown peer', async () => {
       const a = await world.make(1);
-      a.lung.perform({ type: 'ask', peer: STRANGER, exchange: 3, bytes: bytes('who'), timeoutMs: 1000 });
-      await until('unanswered', () => a.all('unanswered').length > 0);
-      expect(a.all('unanswered')[0]).toEqual(expect.objectContaining({ peer: STRANGER, exchange: 3 }));
+      a.lung.perform({
+        type: 'send-request',
+        peer: STRANGER,
+        exchange: 3,
+        bytes: bytes('who'),
+        timeoutMs: 1000,
+      });
+      await until('unanswered', () => a.all('request-failed').length > 0);
+      expect(a.all('request-failed')[0]).toEqual(expect.objectContaining({ peer: STRANGER, exchange: 3 }));
     });
 
     it('does not send a question above the limit, and the link survives', async () => {
       const { a, b } = await pair();
       b.onAsked = (question) => question;
       a.lung.perform({
-        type: 'ask',
+        type: 'send-request',
         peer: b.id,
         exchange: 1,
         bytes: new Uint8Array(EXCHANGE_BYTES_MAX + 1),
         timeoutMs: 5000,
       });
-      a.lung.perform({ type: 'ask', peer: b.id, exchange: 2, bytes: bytes('still there?'), timeoutMs: 5000 });
-      await until('answered', () => a.all('answered').length > 0);
-      expect(a.all('unanswered').map((event) => event.exchange)).toEqual([1]);
+      a.lung.perform({
+        type: 'send-request',
+        peer: b.id,
+        exchange: 2,
+        bytes: bytes('still there?'),
+        timeoutMs: 5000,
+      });
+      await until('answered', () => a.all('response-received').length > 0);
+      expect(a.all('request-failed').map((event) => event.exchange)).toEqual([1]);
       expect(a.isLinked(b.id)).toBe(true);
     });
 
@@ -124,19 +136,28 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
       };
       const { root } = beaconOf('0', 0);
       expect([
-        said({ type: 'ask', peer: STRANGER, exchange: 1, bytes: bytes('who'), timeoutMs: 5000 }),
-        said({ type: 'ask', peer: b.id, exchange: 2, bytes: tooLarge, timeoutMs: 5000 }),
+        said({ type: 'send-request', peer: STRANGER, exchange: 1, bytes: bytes('who'), timeoutMs: 5000 }),
+        said({ type: 'send-request', peer: b.id, exchange: 2, bytes: tooLarge, timeoutMs: 5000 }),
         said({ type: 'poll', peer: STRANGER, root, waitMs: 0 }),
         said({ type: 'publish', bytes: tooLarge }),
         said({ type: 'beat', peer: STRANGER, beacon: beaconOf('0', 0) }),
         said({ type: 'reset', peer: b.id }),
       ]).toEqual([0, 0, 0, 0, 0, 0]);
-      await until('all failures are told', () => a.all('unanswered').length + a.all('silent').length >= 3);
-      expect(a.all('unanswered').map((event) => event.exchange)).toEqual([1, 2]);
+      await until(
+        'all failures are told',
+        () => a.all('request-failed').length + a.all('silent').length >= 3,
+      );
+      expect(a.all('request-failed').map((event) => event.exchange)).toEqual([1, 2]);
       const before = a.events.length;
-      a.lung.perform({ type: 'ask', peer: STRANGER, exchange: 3, bytes: bytes('who'), timeoutMs: 5000 });
+      a.lung.perform({
+        type: 'send-request',
+        peer: STRANGER,
+        exchange: 3,
+        bytes: bytes('who'),
+        timeoutMs: 5000,
+      });
       await a.lung.stop();
-      expect(a.events.slice(before).filter(({ type }) => type === 'unanswered')).toEqual([]);
+      expect(a.events.slice(before).filter(({ type }) => type === 'request-failed')).toEqual([]);
     });
 
     it('tells a peer that the link is down when the other stops', async () => {
@@ -151,7 +172,7 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
       await b.lung.stop();
       const said = b.events.length;
       await b.lung.stop();
-      b.lung.perform({ type: 'ask', peer: a.id, exchange: 1, bytes: bytes('who'), timeoutMs: 100 });
+      b.lung.perform({ type: 'send-request', peer: a.id, exchange: 1, bytes: bytes('who'), timeoutMs: 100 });
       b.lung.perform({ type: 'publish', bytes: bytes('late') });
       a.lung.perform({ type: 'publish', bytes: bytes('late') });
       await until('down', () => !a.isLinked(b.id));
@@ -171,7 +192,7 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
             .sort(),
         ).toEqual(['first', 'second']);
         expect(b.all('gossip').every((event) => event.peer === a.id)).toBe(true);
-        expect(b.all('heard').length).toBeGreaterThan(0);
+        expect(b.all('peer-seen').length).toBeGreaterThan(0);
         expect(a.all('gossip')).toEqual([]);
       });
 
@@ -213,13 +234,17 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
         };
         await until('round trips both ways', () => {
           beat();
-          return [a, b].every((side) => side.all('heard').some((event) => event.rttMs !== null));
+          return [a, b].every((side) => side.all('peer-seen').some((event) => event.rttMs !== null));
         });
         expect(
-          a.all('heard').every((event) => event.rttMs === null || (event.rttMs >= 0 && event.rttMs < 5000)),
+          a
+            .all('peer-seen')
+            .every((event) => event.rttMs === null || (event.rttMs >= 0 && event.rttMs < 5000)),
         ).toBe(true);
-        expect(a.all('heard').findLast((event) => event.beacon !== null)?.beacon).toEqual(beaconOf('b', 0));
-        expect(b.all('heard').findLast((event) => event.beacon !== null)?.beacon).toEqual(
+        expect(a.all('peer-seen').findLast((event) => event.beacon !== null)?.beacon).toEqual(
+          beaconOf('b', 0),
+        );
+        expect(b.all('peer-seen').findLast((event) => event.beacon !== null)?.beacon).toEqual(
           beaconOf('a', 281_474_976_710_655),
         );
       });
@@ -236,7 +261,7 @@ export function describeLung(name: string, capabilities: LungCapabilities, makeW
         const { a, b } = await pair();
         a.lung.perform({ type: 'poll', peer: b.id, root: beaconOf('0', 0).root, waitMs: 60_000 });
         await until('heard', () =>
-          a.all('heard').some((event) => event.beacon !== null && event.rttMs !== null),
+          a.all('peer-seen').some((event) => event.beacon !== null && event.rttMs !== null),
         );
       });
 

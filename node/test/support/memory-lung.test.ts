@@ -29,10 +29,16 @@ describe('a cut in the memory network', () => {
     network.cut(b.id, a.id);
     a.lung.perform({ type: 'publish', bytes: Buffer.from('lost') });
     a.lung.perform({ type: 'beat', peer: b.id, beacon: beaconOf('a', 1) });
-    a.lung.perform({ type: 'ask', peer: b.id, exchange: 1, bytes: Buffer.from('lost'), timeoutMs: 50 });
+    a.lung.perform({
+      type: 'send-request',
+      peer: b.id,
+      exchange: 1,
+      bytes: Buffer.from('lost'),
+      timeoutMs: 50,
+    });
     clock.pass(100);
     expect(b.events.filter((event) => event.type !== 'link')).toEqual([]);
-    expect(a.all('unanswered')).toEqual([expect.objectContaining({ reason: 'timeout' })]);
+    expect(a.all('request-failed')).toEqual([expect.objectContaining({ reason: 'timeout' })]);
     expect(a.isLinked(b.id)).toBe(true);
   });
 
@@ -63,16 +69,16 @@ describe('a memory poll', () => {
     const { a, b, clock, write } = await pair();
     a.lung.perform({ type: 'poll', peer: b.id, root: beaconOf('b', 1).root, waitMs: 1000 });
     clock.pass(500);
-    expect(a.all('heard')).toEqual([]);
+    expect(a.all('peer-seen')).toEqual([]);
     write();
     clock.pass(2);
-    expect(a.all('heard')).toEqual([expect.objectContaining({ beacon: beaconOf('c', 2), rttMs: 502 })]);
+    expect(a.all('peer-seen')).toEqual([expect.objectContaining({ beacon: beaconOf('c', 2), rttMs: 502 })]);
   });
 
   it('is answered with the same root when the wait ends', async () => {
     const { a, b, clock } = await pair();
     a.lung.perform({ type: 'poll', peer: b.id, root: beaconOf('b', 1).root, waitMs: 1000 });
     clock.pass(1010);
-    expect(a.all('heard')).toEqual([expect.objectContaining({ beacon: beaconOf('b', 1) })]);
+    expect(a.all('peer-seen')).toEqual([expect.objectContaining({ beacon: beaconOf('b', 1) })]);
   });
 });

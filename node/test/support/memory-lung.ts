@@ -81,7 +81,7 @@ export class MemoryLung implements Lung {
       case 'poll':
         this.#poll(effect.peer, effect.root, effect.waitMs);
         return;
-      case 'ask':
+      case 'send-request':
         this.#ask(effect.peer, effect.exchange, effect.bytes, effect.timeoutMs);
         return;
       // Links cost nothing here, so all stay.
@@ -112,7 +112,7 @@ export class MemoryLung implements Lung {
     for (const peer of this.#links.keys()) {
       this.#network.send(this.id, peer, (other) => {
         if (!other.#links.has(this.id)) return;
-        other.#emit({ type: 'heard', peer: this.id, rttMs: null, beacon: null });
+        other.#emit({ type: 'peer-seen', peer: this.id, rttMs: null, beacon: null });
         other.#emit({ type: 'gossip', peer: this.id, bytes: bytes.slice() });
       });
     }
@@ -129,7 +129,7 @@ export class MemoryLung implements Lung {
       const now = this.#network.clock.monotonicMs();
       otherLink.heard = { sentMs, atMs: now };
       const rttMs = echo === null ? null : Math.max(0, now - echo.sentMs - echo.holdMs);
-      other.#emit({ type: 'heard', peer: this.id, rttMs, beacon });
+      other.#emit({ type: 'peer-seen', peer: this.id, rttMs, beacon });
     });
   }
 
@@ -149,7 +149,12 @@ export class MemoryLung implements Lung {
           if (settled) return;
           settled = true;
           cancel();
-          this.#emit({ type: 'heard', peer, rttMs: this.#network.clock.monotonicMs() - startedMs, beacon });
+          this.#emit({
+            type: 'peer-seen',
+            peer,
+            rttMs: this.#network.clock.monotonicMs() - startedMs,
+            beacon,
+          });
         });
       };
       const poll: HeldPoll = { root, answer };
@@ -168,7 +173,7 @@ export class MemoryLung implements Lung {
       cancel();
       this.#emit(event);
     };
-    const unanswered = (reason: string): void => settle({ type: 'unanswered', peer, exchange, reason });
+    const unanswered = (reason: string): void => settle({ type: 'request-failed', peer, exchange, reason });
     const cancel = this.#after(timeoutMs, () => unanswered('timeout'));
     const failLater = (reason: string): void => void this.#after(0, () => unanswered(reason));
     if (bytes.length > EXCHANGE_BYTES_MAX) return failLater(`question of ${bytes.length} bytes is too large`);
@@ -182,7 +187,7 @@ export class MemoryLung implements Lung {
           taken?.();
           if (reply === null || reply.length > EXCHANGE_BYTES_MAX) return unanswered('refused');
           settle({
-            type: 'answered',
+            type: 'response-received',
             peer,
             exchange,
             bytes: reply.slice(),
@@ -190,7 +195,7 @@ export class MemoryLung implements Lung {
           });
         });
       };
-      other.#emit({ type: 'asked', peer: this.id, bytes: bytes.slice(), answer });
+      other.#emit({ type: 'request-received', peer: this.id, bytes: bytes.slice(), answer });
     });
   }
 

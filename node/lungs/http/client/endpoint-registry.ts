@@ -196,7 +196,7 @@ export class EndpointRegistry {
       } else if (this.answered(endpoint, answer)) {
         const beacon = beaconIn(answer, endpoint);
         const { member: peer, rttMs } = answer;
-        this.#modules.emit({ type: 'heard', peer, rttMs, beacon });
+        this.#modules.emit({ type: 'peer-seen', peer, rttMs, beacon });
       }
     });
   }

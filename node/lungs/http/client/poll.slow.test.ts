@@ -39,7 +39,7 @@ describe('behind a proxy that cuts off after 300 ms', () => {
     expect(proxy.cuts).toBe(3);
     server.root = ROOT_B;
     await poll(lung);
-    expect(eventsOf(lung.events, 'heard').at(-1)).toMatchObject({ beacon: { root: ROOT_B } });
+    expect(eventsOf(lung.events, 'peer-seen').at(-1)).toMatchObject({ beacon: { root: ROOT_B } });
   });
 
   it('polls become long again once the proxy stops cutting them', async () => {
@@ -109,7 +109,7 @@ describe('behind a proxy that cuts off after 300 ms', () => {
       }),
     );
     const lung = await world.lung({ urls: [proxy.url], longPolls });
-    await eventually(() => eventsOf(lung.events, 'heard')[0]);
+    await eventually(() => eventsOf(lung.events, 'peer-seen')[0]);
     return { lung, server, proxy };
   }
 

@@ -80,7 +80,7 @@ describe('HttpLung behind a proxy', () => {
     const url = named(server.url);
     const through = proxy.url.replace('//', '//user:pass@');
     const lung = await world.lung({ urls: [url], proxies: { http: through, https: null, exempt: [] } });
-    await eventually(() => eventsOf(lung.events, 'heard')[0]);
+    await eventually(() => eventsOf(lung.events, 'peer-seen')[0]);
     await poll(lung);
     await ask(lung);
     expect(lung.lung.urlOf(PEER)).toBe(url);
@@ -107,7 +107,7 @@ describe('HttpLung behind a proxy', () => {
     const server = await world.server();
     const urls = [server.url.replace('127.0.0.1', 'localhost')];
     const lung = await world.lung({ urls, proxies: { http: proxy.url, https: null, exempt: ['localhost'] } });
-    await eventually(() => eventsOf(lung.events, 'heard')[0]);
+    await eventually(() => eventsOf(lung.events, 'peer-seen')[0]);
     expect(proxy.asked).toEqual([]);
   });
 
@@ -203,7 +203,7 @@ describe('HttpLung behind a proxy', () => {
         proxies: { http: null, https: proxy.url, exempt: [] },
         ...options,
       });
-      await eventually(() => eventsOf(lung.events, 'heard')[0]);
+      await eventually(() => eventsOf(lung.events, 'peer-seen')[0]);
       return lung;
     }
   });
@@ -215,14 +215,20 @@ function named(url: string): string {
 }
 
 async function poll({ lung, events }: TestLung): Promise<void> {
-  const before = eventsOf(events, 'heard').length;
+  const before = eventsOf(events, 'peer-seen').length;
   lung.perform({ type: 'poll', peer: PEER, root: ROOT_B, waitMs: 1_000 });
-  await eventually(() => eventsOf(events, 'heard').length > before);
+  await eventually(() => eventsOf(events, 'peer-seen').length > before);
 }
 
 async function ask({ lung, events }: TestLung): Promise<void> {
-  lung.perform({ type: 'ask', peer: PEER, exchange: 1, bytes: Uint8Array.of(1, 2), timeoutMs: 5_000 });
-  const answered = await eventually(() => eventsOf(events, 'answered')[0]);
+  lung.perform({
+    type: 'send-request',
+    peer: PEER,
+    exchange: 1,
+    bytes: Uint8Array.of(1, 2),
+    timeoutMs: 5_000,
+  });
+  const answered = await eventually(() => eventsOf(events, 'response-received')[0]);
   expect(Uint8Array.from(answered.bytes)).toEqual(Uint8Array.of(2, 1));
 }
 
@@ -249,7 +255,7 @@ async function heardByChild(url: string, env: Readonly<Record<string, string>>):
     const self = nodeId(1);
     const modules = { self, sign: signerOf(self), keys, clock: clockOff(), logger };
     const lung = new HttpLung(modules, { urls: ['${url}'], answerMs: 10000 });
-    await lung.start((event) => event.type === 'heard' && say('heard ' + event.peer));
+    await lung.start((event) => event.type === 'peer-seen' && say('heard ' + event.peer));
   `;
   const { stdout } = await promisify(execFile)(process.execPath, ['--input-type=module', '-e', script], {
     env: { PATH: process.env['PATH'], ...env },

@@ -35,7 +35,7 @@ it('checks exactly the requests that count as a member’s', async () => {
 it('refuses an exchange that is too large', async () => {
   const server = await world.server();
   expect(await ask(server, 5, Buffer.alloc(EXCHANGE_BYTES_MAX + 100_000), 100_000)).toBe(413);
-  expect(eventsOf(server.events, 'asked')).toEqual([]);
+  expect(eventsOf(server.events, 'request-received')).toEqual([]);
 });
 
 it('limits how many exchanges it answers at once, for each member and in total', async () => {

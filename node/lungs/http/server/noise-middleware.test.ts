@@ -19,7 +19,7 @@ import { SessionStart, type EncryptedRequest, type ClientSession } from '../nois
 const MEMBER = testIdentity(1);
 const CREDENTIALS = newCredentials(MEMBER);
 const SERVER = nodeId(2);
-const HEARD = { type: 'heard', peer: MEMBER.id, rttMs: null, beacon: null };
+const HEARD = { type: 'peer-seen', peer: MEMBER.id, rttMs: null, beacon: null };
 const READ = { method: 'GET', target: STATE_PATH, headers: {} };
 
 let world: World;
@@ -70,7 +70,7 @@ it('refuses a request that was changed anywhere', async () => {
     }),
     { numRuns: 100 },
   );
-  expect(eventsOf(server.events, 'heard')).toEqual([]);
+  expect(eventsOf(server.events, 'peer-seen')).toEqual([]);
 });
 
 it('opens a session for its member, although somebody who listened was faster with a forged request', async () => {
@@ -143,7 +143,7 @@ it('does nothing that members do not ask for', async () => {
     'GET',
   ])
     expect((await post(server.url, session.encrypt({ head, body: Buffer.alloc(0) }).bytes)).status).toBe(422);
-  expect(eventsOf(server.events, 'heard')).toEqual([]);
+  expect(eventsOf(server.events, 'peer-seen')).toEqual([]);
 });
 
 it('tells a member nothing in the open, and the member tells nothing', async () => {
@@ -172,7 +172,7 @@ it('survives any request of a stranger', async () => {
     }),
     { numRuns: 100 },
   );
-  expect(eventsOf(server.events, 'heard')).toEqual([]);
+  expect(eventsOf(server.events, 'peer-seen')).toEqual([]);
   expect((await ask(server, (await sessionWith(server)).encrypt(requestOf(READ)))).status).toBe(200);
 });
 
@@ -193,8 +193,8 @@ it('gives up a body that takes too long', async () => {
   // The answer is encrypted, too.
   expect(await answered).toBe(200);
   request.destroy();
-  await eventually(() => eventsOf(hasty.events, 'heard').length === 1);
-  expect(eventsOf(hasty.events, 'asked')).toEqual([]);
+  await eventually(() => eventsOf(hasty.events, 'peer-seen').length === 1);
+  expect(eventsOf(hasty.events, 'request-received')).toEqual([]);
 });
 
 function requestOf(head: object): { readonly head: object; readonly body: Uint8Array } {

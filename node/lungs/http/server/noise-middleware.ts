@@ -100,7 +100,13 @@ export function noiseMiddleware(modules: MemberModules): RequestHandler {
     duplicateIds?.onHeaders(member, header(HOLDER_HEADER), header(TWINS_HEADER));
     if (member !== self) {
       const wallMs = numberIn(header(WALL_HEADER));
-      sink({ type: 'heard', peer: member, rttMs: null, beacon: null, ...(wallMs !== null && { wallMs }) });
+      sink({
+        type: 'peer-seen',
+        peer: member,
+        rttMs: null,
+        beacon: null,
+        ...(wallMs !== null && { wallMs }),
+      });
       const port = numberIn(header(PORT_HEADER)) ?? 0;
       if (port > 0 && port < 65_536) modules.onAsker?.(member, socket.remoteAddress ?? '', port);
     }

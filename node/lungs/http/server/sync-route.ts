@@ -58,7 +58,7 @@ export function syncRoute(
       response.once('close', () => finish('no-answer'));
       const answer = (bytes: Uint8Array | null, taken = (): void => undefined): void =>
         finish(bytes === null ? 'not-understood' : { bytes, taken });
-      sink({ type: 'asked', peer, bytes: body, answer, isAwaited: () => !response.destroyed });
+      sink({ type: 'request-received', peer, bytes: body, answer, isAwaited: () => !response.destroyed });
     });
   }
 }

@@ -33,7 +33,7 @@ export class LastSeen {
   heartbeat(peer: NodeId, rttMs: number | null, beacon: Beacon | null): void {
     const { clock, emit, isLink, isConnected } = this.#modules;
     this.#heardMs.set(peer, clock.monotonicMs());
-    const heard: LungEvent = { type: 'heard', peer, rttMs, beacon };
+    const heard: LungEvent = { type: 'peer-seen', peer, rttMs, beacon };
     if (isLink(peer)) emit(heard);
     else if (isConnected(peer)) this.#early.set(peer, heard);
   }
@@ -45,7 +45,7 @@ export class LastSeen {
     this.#heardMs.set(peer, now);
     if (!isLink(peer) || now - (this.#toldMs.get(peer) ?? -Infinity) < HEARD_EVERY_MS) return;
     this.#toldMs.set(peer, now);
-    emit({ type: 'heard', peer, rttMs: null, beacon: null });
+    emit({ type: 'peer-seen', peer, rttMs: null, beacon: null });
   }
 
   /** The peer became a link on this side. */

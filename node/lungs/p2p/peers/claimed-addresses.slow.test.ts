@@ -213,10 +213,10 @@ describe('a real lung', () => {
       member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
       await until('checked', () => failed.includes(seed) || node.all('link').length > 1);
       await until('the member has seen the end of the check', () => slowDials.size === 0);
-      const heard = node.all('heard').length;
+      const heard = node.all('peer-seen').length;
       await until('the link still carries', () => {
         member.lung.perform({ type: 'beat', peer: node.id, beacon: beaconOf('a', 1) });
-        return node.all('heard').length > heard;
+        return node.all('peer-seen').length > heard;
       });
       expect([node, member].map((one) => one.all('link').length)).toEqual([1, 1]);
       expect([...node.all('refused'), ...member.all('refused')]).toEqual([]);
@@ -239,7 +239,7 @@ describe('a real lung', () => {
       failed.push(fields?.['address']),
     );
     await linked(node, member);
-    const beats = (): number => member.all('heard').filter(({ beacon }) => beacon !== null).length;
+    const beats = (): number => member.all('peer-seen').filter(({ beacon }) => beacon !== null).length;
     node.lung.perform({ type: 'beat', peer: member.id, beacon: beaconOf('a', 1) });
     await until('heard', () => beats() === 1);
     // As behind a firewall: the member is said to be at an address that this node cannot reach.

@@ -65,7 +65,7 @@ export class FuzzingMember {
     });
     const step = core.step.bind(core);
     core.step = (input, now) => {
-      if (input.type === 'asked') liar.asked(input);
+      if (input.type === 'request-received') liar.asked(input);
       const effects = step(input, now).flatMap((effect) => this.#addVariants(liar.told(effect)));
       return [...effects, ...this.#createUnsolicited(input)];
     };
@@ -114,14 +114,15 @@ export class FuzzingMember {
         effect,
       ];
     }
-    if (effect.type === 'answer' && this.#pendingTypes.has('refused') && this.#rng() < 0.2)
+    if (effect.type === 'send-response' && this.#pendingTypes.has('refused') && this.#rng() < 0.2)
       return [{ ...effect, message: { type: 'refused', reason: 'busy' } }];
     return [effect];
   }
 
   /** In each tick, sends gossip and one request. One request at a time stays below the victim's rate limit. */
   #createUnsolicited(input: Input): readonly Effect[] {
-    if (input.type === 'answered' || input.type === 'unanswered') this.#openExchanges.delete(input.exchange);
+    if (input.type === 'response-received' || input.type === 'request-failed')
+      this.#openExchanges.delete(input.exchange);
     if (input.type !== 'timer' || input.timer !== 'tick') return [];
 
     const effects: Effect[] = [];
@@ -134,7 +135,7 @@ export class FuzzingMember {
       const { victim: peer, lung } = this.#order;
       const exchange = this.#nextExchange++;
       this.#openExchanges.add(exchange);
-      effects.push({ type: 'ask', peer, lung, exchange, message });
+      effects.push({ type: 'send-request', peer, lung, exchange, message });
     }
     return effects;
   }
