@@ -157,7 +157,11 @@ async function relay(handle: (deliver: () => Promise<number>) => Promise<unknown
       .finally(() => request.socket.destroy());
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  closables.push({ close: async () => void server.close() });
+  closables.push({
+    close: async () => {
+      server.close();
+    },
+  });
   return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
 }
 

@@ -184,7 +184,8 @@ describe('the client', () => {
   needs(SIGNALS).it(
     'leaves a frozen node, which does not apply the abandoned write when it wakes up',
     async () => {
-      const [frozen, other] = [endpoints[2] ?? '', endpoints[1] ?? ''];
+      const frozen = endpoints[2] ?? '';
+      const other = endpoints[1] ?? '';
       const atFrozen = new LatticeClient({ endpoints: frozen, token: TOKEN });
       const hasty = new LatticeClient({ endpoints: [frozen, other], token: TOKEN, tryMs: 2_000 });
       await hasty.put('frozen', 'warm');

@@ -89,7 +89,13 @@ describe.each(['true', 'false'])('with P2P: %s', (hasP2p) => {
       endpoints: target,
       fetch: (url, init) => fetch((url as string).replace(nodes.urls[0], target), init),
     };
-    return { client: new LatticeClient(options), moveTo: (at: 0 | 1 | 2) => (target = nodes.urls[at]) };
+    return {
+      client: new LatticeClient(options),
+      moveTo: (at: 0 | 1 | 2) => {
+        target = nodes.urls[at];
+        return target;
+      },
+    };
   }
 });
 

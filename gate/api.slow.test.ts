@@ -16,7 +16,9 @@ const processes = Lab.compose('docker-compose.yml')
 
 describe('one lab, step by step', () => {
   let lab: Lab;
-  beforeAll(async () => void (lab = await processes.start()));
+  beforeAll(async () => {
+    lab = await processes.start();
+  });
 
   it('refuses a bad step or an unsupported one, and goes on', async () => {
     // @ts-expect-error A test in JavaScript can still try this step.
@@ -31,7 +33,8 @@ describe('one lab, step by step', () => {
   it('heals overlapping faults in any order', async () => {
     const cut = await lab.partition('node1', { port: 'p2p' });
     await expect(lab.node('node1')).toReachStatus({ sync_mode: 'HTTP' });
-    const [freeze, kill] = [await lab.freeze('node2'), await lab.kill('node3')];
+    const freeze = await lab.freeze('node2');
+    const kill = await lab.kill('node3');
     expect(kill.nodes).toEqual([lab.node('node3')]);
     await freeze.heal();
     await cut.heal();

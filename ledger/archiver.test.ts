@@ -47,7 +47,10 @@ it.each(['ENOSPC', 'EROFS', 'EIO'])('raises an alarm on %s, and catches up after
 it('sends no further writes to a disk that hangs', async () => {
   const { archiver, disk, backlog } = createArchiver(1);
   let writes = 0;
-  disk.fault = () => new Promise(() => (writes += 1));
+  disk.fault = () =>
+    new Promise(() => {
+      writes += 1;
+    });
   await archiver.store([FIRST, SECOND], 2);
   expect([archiver.alarm, backlog.size, writes]).toEqual([expect.stringContaining('ETIMEDOUT'), 2, 1]);
 });
@@ -79,9 +82,16 @@ function createArchiver(writeTimeoutMs = 20_000) {
       readFiles: async function* () {
         yield* backlog.values();
       },
-      remove: async (file: ArchiveFile) => void backlog.delete(file.name),
+      remove: async (file: ArchiveFile) => {
+        backlog.delete(file.name);
+      },
     },
-    logger: { error: (message: string) => void errors.push(message), info: () => undefined },
+    logger: {
+      error: (message: string) => {
+        errors.push(message);
+      },
+      info: () => undefined,
+    },
   };
   const archiver = new Archiver(modules, { site: 'north', writeTimeoutMs });
   const readLines = () => [...archivedLines([directory], 'north')].filter((line) => line !== '');

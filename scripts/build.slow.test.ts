@@ -31,7 +31,8 @@ it('keeps the data of a node that was started in an earlier build', () => {
 });
 
 it('replaces an earlier build behind a symbolic link, and keeps the link', () => {
-  const [real, link] = [newDirectory(), join(newDirectory(), 'current')];
+  const real = newDirectory();
+  const link = join(newDirectory(), 'current');
   symlinkSync(real, link, 'junction');
   expect(spawnSync(process.execPath, [BUILD, real, '--library']).status).toBe(0);
   expect(spawnSync(process.execPath, [BUILD, link]).status).toBe(0);

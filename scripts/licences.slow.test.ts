@@ -8,7 +8,9 @@ import { newDirectory } from '../chaos/test/support/directory.ts';
 const BUILD = fileURLToPath(new URL('build.ts', import.meta.url));
 
 let directory: string;
-beforeEach(() => (directory = newDirectory()));
+beforeEach(() => {
+  directory = newDirectory();
+});
 
 describe('the NOTICE beside the bundle', () => {
   it('has the licences of what is bundled, of what is copied, and of C libraries inside', () => {

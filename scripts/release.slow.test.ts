@@ -11,7 +11,9 @@ const RELEASE = join(ROOT, 'scripts/release.ts');
 const BUDGET_MS = 120_000;
 
 let out: string;
-useDirectory((directory) => (out = directory));
+useDirectory((directory) => {
+  out = directory;
+});
 
 it.each([
   ['an unknown part', ['--only', 'all'], {}, 2, /choices are node, client/],

@@ -63,7 +63,9 @@ async function twin(
   });
   let output = '';
   for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (bytes: Buffer) => (output += bytes.toString()));
+    stream.on('data', (bytes: Buffer) => {
+      output += bytes.toString();
+    });
   const [code] = (await once(child, 'close')) as [number | null];
   return { code, output };
 }

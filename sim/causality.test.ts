@@ -164,10 +164,16 @@ describe('writes that wait for members', () => {
       [2, 2],
     ] as const) {
       let outcome: WriteOutcome | null = null;
-      at(hosts, 1).write([{ key: `w/${need}`, value: '1' }], (answer) => (outcome = answer), {
-        need,
-        timeoutMs: 2_000,
-      });
+      at(hosts, 1).write(
+        [{ key: `w/${need}`, value: '1' }],
+        (answer) => {
+          outcome = answer;
+        },
+        {
+          need,
+          timeoutMs: 2_000,
+        },
+      );
       expect(world.runUntil(() => outcome !== null, world.now + 100)).toBe(true);
       expect(outcome).toMatchObject({ ok: true });
       const having = hosts.filter((host) =>
@@ -181,10 +187,16 @@ describe('writes that wait for members', () => {
     const { world, hosts } = steady(3);
     isolate(world, 2);
     let outcome: WriteOutcome | null = null;
-    at(hosts, 0).write([{ key: 'k', value: '1' }], (answer) => (outcome = answer), {
-      need: 'all',
-      timeoutMs: 300,
-    });
+    at(hosts, 0).write(
+      [{ key: 'k', value: '1' }],
+      (answer) => {
+        outcome = answer;
+      },
+      {
+        need: 'all',
+        timeoutMs: 300,
+      },
+    );
     world.runTo(world.now + 400);
     expect(outcome).toMatchObject({ ok: false, reason: 'acks', acks: 2, need: 3 });
     world.rule = () => 'pass';
@@ -197,10 +209,16 @@ describe('writes that wait for members', () => {
     isolate(world, 2);
     world.runTo(world.now + 10_000);
     let outcome: WriteOutcome | null = null;
-    at(hosts, 2).write([{ key: 'k', value: '1' }], (answer) => (outcome = answer), {
-      need: 'majority',
-      timeoutMs: 300,
-    });
+    at(hosts, 2).write(
+      [{ key: 'k', value: '1' }],
+      (answer) => {
+        outcome = answer;
+      },
+      {
+        need: 'majority',
+        timeoutMs: 300,
+      },
+    );
     world.runTo(world.now + 10);
     expect(outcome).toMatchObject({ ok: false, reason: 'members', reachable: 1, need: 2 });
     expect(at(hosts, 2).core.state.get('k')).toBeNull();
@@ -211,10 +229,16 @@ describe('writes that wait for members', () => {
     world.rule = (_from, _to, lung) => (lung === 'p2p' ? 'drop' : 'pass');
     world.runUntil(() => allIn(hosts, 'HTTP'), world.now + 3_000);
     let outcome: WriteOutcome | null = null;
-    at(hosts, 0).write([{ key: 'k', value: '1' }], (answer) => (outcome = answer), {
-      need: 'all',
-      timeoutMs: 1_000,
-    });
+    at(hosts, 0).write(
+      [{ key: 'k', value: '1' }],
+      (answer) => {
+        outcome = answer;
+      },
+      {
+        need: 'all',
+        timeoutMs: 1_000,
+      },
+    );
     expect(world.runUntil(() => outcome !== null, world.now + 200)).toBe(true);
     expect(outcome).toMatchObject({ ok: true, acks: 3 });
   });
@@ -240,7 +264,11 @@ function revivedIn(seed: number): readonly string[] {
     const host = at(hosts, below(world.rng, hosts.length));
     const key = `k${round}`;
     if (host.isUp) {
-      host.write([{ key, value: '1' }], ({ ok }) => void (ok && written.push(key)));
+      host.write([{ key, value: '1' }], ({ ok }) => {
+        if (ok) {
+          written.push(key);
+        }
+      });
       const old = written[below(world.rng, written.length)];
       const knows = old !== undefined && (host.core.state.get(old)?.winner.value ?? null) !== null;
       if (knows && world.rng() < 0.7)

@@ -12,7 +12,13 @@ describe('a member that refuses a record for its stamp', () => {
     const ahead = at(hosts, 2);
     ahead.clockOffsetMs = HOUR_MS;
     let outcome: WriteOutcome | null = null;
-    ahead.write([{ key: 'k', value: '1' }], (answer) => (outcome = answer), { need: 'all', timeoutMs: 500 });
+    ahead.write(
+      [{ key: 'k', value: '1' }],
+      (answer) => {
+        outcome = answer;
+      },
+      { need: 'all', timeoutMs: 500 },
+    );
     world.runTo(world.now + 1_000);
     expect(outcome).toMatchObject({ ok: false });
     expect(valuesOf(hosts, 'k').slice(0, 2)).toEqual([null, null]);
@@ -290,10 +296,16 @@ describe('a member that was silent for longer than it is remembered', () => {
     world.rule = () => 'drop';
     alone.start();
     let outcome: WriteOutcome | null = null;
-    alone.write([{ key: 'l', value: '1' }], (answer) => (outcome = answer), {
-      need: 'majority',
-      timeoutMs: 200,
-    });
+    alone.write(
+      [{ key: 'l', value: '1' }],
+      (answer) => {
+        outcome = answer;
+      },
+      {
+        need: 'majority',
+        timeoutMs: 200,
+      },
+    );
     world.runTo(world.now + 300);
     expect(outcome).toMatchObject({ ok: false, need: 2 });
   });
@@ -330,7 +342,9 @@ function steady(nodes: number): { readonly world: World; readonly hosts: readonl
 
 function write(hosts: readonly Host[], number: number, key: string, value: string) {
   let outcome: WriteOutcome | null = null;
-  at(hosts, number).write([{ key, value }], (answer) => (outcome = answer));
+  at(hosts, number).write([{ key, value }], (answer) => {
+    outcome = answer;
+  });
   return (): WriteOutcome | null => outcome;
 }
 

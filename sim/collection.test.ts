@@ -19,7 +19,8 @@ it('keeps a tombstone while the value that lost against it is on its way', () =>
   run(100, a, { k: '2' });
   run(40_000, a, { k: null });
   // The link returns for a moment, and loses what `b` pushes.
-  const [askOfA, askOfB] = [a.exchanges.ask.bind(a.exchanges), b.exchanges.ask.bind(b.exchanges)];
+  const askOfA = a.exchanges.ask.bind(a.exchanges);
+  const askOfB = b.exchanges.ask.bind(b.exchanges);
   a.exchanges.ask = (peer, lung, exchange, message) => {
     if (message.type === 'compare') isolate(b);
     a.later(200, () => askOfA(peer, lung, exchange, message));
@@ -120,7 +121,8 @@ it('collects without equal roots once no member has the record that was refused 
   const fields = { key: 'ahead', value: '1', dot: { author: b.id, sequence: 1 }, context: [], stamp };
   a.plant([signRecord(fields, (bytes) => b.signAs(bytes))]);
   // As under steady writes, `a` never hears its own root.
-  const [step, root] = [a.step.bind(a), '1'.repeat(64) as Digest];
+  const step = a.step.bind(a);
+  const root = '1'.repeat(64) as Digest;
   a.step = (input) => {
     if (input.type === 'request-received' || input.type === 'response-received') return;
     const beacon = input.type === 'peer-seen' ? input.beacon : null;

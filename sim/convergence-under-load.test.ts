@@ -45,7 +45,9 @@ const FAULTS: Readonly<Record<string, (host: Host, run: Run) => void>> = {
     host.restore(backups.get(host) ?? host.backup());
     host.start();
   },
-  clockJump: (host, { rng }) => void (host.clockOffsetMs = pick(rng, [-3_600_000, -5_000, 5_000])),
+  clockJump: (host, { rng }) => {
+    host.clockOffsetMs = pick(rng, [-3_600_000, -5_000, 5_000]);
+  },
   fill: (host, { hosts, rng }) => {
     for (const one of [host, pick(rng, hosts)]) write(one, BULKY, { value: BULKY_VALUE, ttlMs: 8_000 });
   },
@@ -135,7 +137,9 @@ function acksOfAll({ world, hosts, rng }: Run): number {
   const demand = { need: 'all', timeoutMs: 2_000 } as const;
   pick(rng, hosts).write(
     [{ key: 'all', value: '1' }],
-    (one) => (acks = one.ok ? (one.acks ?? 0) : 0),
+    (one) => {
+      acks = one.ok ? (one.acks ?? 0) : 0;
+    },
     demand,
   );
   world.runUntil(() => acks > 0, world.now + demand.timeoutMs);

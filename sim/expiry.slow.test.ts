@@ -210,7 +210,11 @@ it.each([1, 2, 3])('ends all that is due and nothing else, under cuts, kills and
     const entry = { key, value: '1', ...(!isLasting && { ttlMs: 1 + below(8_000) }) };
     // Stamps of clocks that differ must not put a later write before an earlier one.
     if (round === 54) pass(world, 6_000);
-    host.write([entry], ({ ok }) => void (ok && isLasting && lasting.push(key)));
+    host.write([entry], ({ ok }) => {
+      if (ok && isLasting) {
+        lasting.push(key);
+      }
+    });
     pass(world, 100 + below(600));
   }
   world.rule = () => 'pass';

@@ -28,7 +28,13 @@ it.each(LIES)('a write counts no %s acknowledgement of a member, and says that i
 function written(world: World, writer: Host): WriteOutcome | null {
   let outcome: WriteOutcome | null = null;
   const acks = { need: 'all', timeoutMs: 1_000 } as const;
-  writer.write([{ key: `at ${world.now}`, value: '1' }], (one) => void (outcome = one), acks);
+  writer.write(
+    [{ key: `at ${world.now}`, value: '1' }],
+    (one) => {
+      outcome = one;
+    },
+    acks,
+  );
   world.runTo(world.now + 2_000);
   return outcome;
 }

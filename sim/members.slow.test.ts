@@ -134,7 +134,8 @@ describe('a member that the operator revokes', () => {
 describe('members that were killed', () => {
   it('do not count any more for nodes that are told to forget them, and count again when they are back', () => {
     const { world, hosts } = five();
-    const [staying, killed] = [hosts.slice(0, 2), hosts.slice(2)];
+    const staying = hosts.slice(0, 2);
+    const killed = hosts.slice(2);
     for (const host of killed) host.kill();
     world.runTo(world.now + MINUTE_MS);
     expect(majorities(staying)).toEqual([3, 3]);
@@ -149,7 +150,8 @@ describe('members that were killed', () => {
 describe('members that stop on purpose', () => {
   it('make a smaller majority within a minute, and count again when they are back', () => {
     const { world, hosts } = five();
-    const [staying, leaving] = [hosts.slice(0, 2), hosts.slice(2)];
+    const staying = hosts.slice(0, 2);
+    const leaving = hosts.slice(2);
     for (const host of leaving) host.stop();
     world.runTo(world.now + 10_000);
     expect(leaving.some(({ isUp }) => isUp)).toBe(false);

@@ -35,7 +35,9 @@ describe.each([
   describe('a revoked member that has written a value', () => {
     function revokeThirdHost() {
       const cluster = new Cluster(3, options);
-      const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+      const a = cluster.getHost(0);
+      const b = cluster.getHost(1);
+      const c = cluster.getHost(2);
       const copies = [a.backup(), b.backup()] as const;
       c.kill();
       cluster.decide('revoke', [c], [a, b]);
@@ -86,7 +88,9 @@ describe.each([
   describe('a node that has lost a confirmed write and meets only a stale member', () => {
     function loseConfirmedWrite() {
       const cluster = new Cluster(3, options);
-      const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+      const a = cluster.getHost(0);
+      const b = cluster.getHost(1);
+      const c = cluster.getHost(2);
       cluster.isolate(c);
       expect(cluster.write(a, 'paid', MAJORITY, CREATE_ONLY)).toMatchObject({ ok: true });
       b.kill();
@@ -177,7 +181,9 @@ it('a new cluster is ready as soon as the operator admits some of its nodes', ()
 
 it('a member that joined after the loss does not stand in for a former member', () => {
   const cluster = new Cluster(4, { hasOperator: false, running: 3 });
-  const [a, b, newcomer] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(3)];
+  const a = cluster.getHost(0);
+  const b = cluster.getHost(1);
+  const newcomer = cluster.getHost(3);
   b.kill();
   a.restartWithoutStore();
   newcomer.start(null, { isJoining: true });
@@ -188,7 +194,10 @@ it('a member that joined after the loss does not stand in for a former member', 
 
 it('a forgotten member that only this node had admitted is not awaited', () => {
   const cluster = new Cluster(4, { hasOperator: false, running: 3 });
-  const [a, b, c, d] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2), cluster.getHost(3)];
+  const a = cluster.getHost(0);
+  const b = cluster.getHost(1);
+  const c = cluster.getHost(2);
+  const d = cluster.getHost(3);
   cluster.isolate(a, d);
   d.start(null, { isJoining: true });
   cluster.settle();
@@ -206,7 +215,8 @@ it('a forgotten member that only this node had admitted is not awaited', () => {
 
 it('a member that stopped on purpose after the loss is still awaited', () => {
   const cluster = new Cluster(3, { hasOperator: false });
-  const [a, b] = [cluster.getHost(0), cluster.getHost(1)];
+  const a = cluster.getHost(0);
+  const b = cluster.getHost(1);
   b.stop();
   cluster.world.runTo(cluster.world.now + 2_000);
   a.restartWithoutStore();
@@ -217,7 +227,8 @@ it('a member that stopped on purpose after the loss is still awaited', () => {
 
 it('a node that has lost its list does not believe a revoked member that names no other member', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 2 });
-  const [a, revoked] = [cluster.getHost(0), cluster.getHost(1)];
+  const a = cluster.getHost(0);
+  const revoked = cluster.getHost(1);
   const successors = cluster.hosts.slice(2);
   revoked.kill();
   cluster.decide('revoke', [revoked], [a]);
@@ -242,7 +253,9 @@ it('a node that has lost its list does not believe a revoked member that names n
 
 it('a node whose clock is behind its saved revocation trusts nobody', () => {
   const cluster = new Cluster(3, { hasOperator: true });
-  const [a, b, c] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+  const a = cluster.getHost(0);
+  const b = cluster.getHost(1);
+  const c = cluster.getHost(2);
   c.kill();
   cluster.decide('revoke', [c], [a, b]);
   a.clockOffsetMs = -3_600_000;
@@ -256,12 +269,10 @@ it('a node whose clock is behind its saved revocation trusts nobody', () => {
 
 it('a newcomer that meets a revoked member first takes nothing from that member', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 3 });
-  const [a, b, c, newcomer] = [
-    cluster.getHost(0),
-    cluster.getHost(1),
-    cluster.getHost(2),
-    cluster.getHost(3),
-  ];
+  const a = cluster.getHost(0);
+  const b = cluster.getHost(1);
+  const c = cluster.getHost(2);
+  const newcomer = cluster.getHost(3);
   cluster.decide('admit', [newcomer], [a]);
   c.kill();
   cluster.decide('revoke', [c], [a]);
@@ -280,12 +291,10 @@ it('a newcomer that meets a revoked member first takes nothing from that member'
 
 it('an admission that is sent to the newcomer itself does not vouch for a revoked member', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 3 });
-  const [a, b, c, newcomer] = [
-    cluster.getHost(0),
-    cluster.getHost(1),
-    cluster.getHost(2),
-    cluster.getHost(3),
-  ];
+  const a = cluster.getHost(0);
+  const b = cluster.getHost(1);
+  const c = cluster.getHost(2);
+  const newcomer = cluster.getHost(3);
   cluster.decide('admit', [newcomer], [a]);
   c.kill();
   cluster.decide('revoke', [c], [a]);
@@ -306,7 +315,9 @@ it.each([false, true])(
   'a newcomer does not take its own admission for the whole list (restart: %s)',
   (restarts) => {
     const cluster = new Cluster(5, { hasOperator: true, running: 3 });
-    const [a, unadmitted, newcomer] = [cluster.getHost(0), cluster.getHost(3), cluster.getHost(4)];
+    const a = cluster.getHost(0);
+    const unadmitted = cluster.getHost(3);
+    const newcomer = cluster.getHost(4);
     cluster.write(a, 'balance');
     cluster.isolate(unadmitted, newcomer);
     for (const host of [unadmitted, newcomer]) host.start(null, { isJoining: true });
@@ -328,7 +339,8 @@ it.each([false, true])(
 
 it('a newcomer does not trust a list that names only the one peer that has sent it', () => {
   const cluster = new Cluster(5, { hasOperator: true, running: 3 });
-  const [peer, newcomer] = [cluster.getHost(3), cluster.getHost(4)];
+  const peer = cluster.getHost(3);
+  const newcomer = cluster.getHost(4);
   cluster.isolate(peer, newcomer);
   peer.start(null, { isJoining: true });
   cluster.decide('admit', [peer, newcomer], [peer]);
@@ -340,7 +352,9 @@ it('a newcomer does not trust a list that names only the one peer that has sent 
 
 it('a node that has lost its list does not trust one that names only itself and removals', () => {
   const cluster = new Cluster(3, { hasOperator: true, running: 2 });
-  const [a, b, stranger] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+  const a = cluster.getHost(0);
+  const b = cluster.getHost(1);
+  const stranger = cluster.getHost(2);
   cluster.isolate(a, stranger);
   a.restartWithoutStore({ keepsMemberFile: false });
   stranger.start(null, { isJoining: true });
@@ -353,7 +367,8 @@ it('a node that has lost its list does not trust one that names only itself and 
 
 it('a newcomer that loses its store before it has met a member catches up without an operator', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 3 });
-  const [a, newcomer] = [cluster.getHost(0), cluster.getHost(3)];
+  const a = cluster.getHost(0);
+  const newcomer = cluster.getHost(3);
   cluster.decide('admit', [newcomer], [a]);
   expect(cluster.write(a, 'balance', MAJORITY)).toMatchObject({ ok: true });
   cluster.settle();
@@ -365,7 +380,8 @@ it('a newcomer that loses its store before it has met a member catches up withou
 
 it('a newcomer that is admitted while it runs needs only one member', () => {
   const cluster = new Cluster(4, { hasOperator: true, running: 3 });
-  const [a, newcomer] = [cluster.getHost(0), cluster.getHost(3)];
+  const a = cluster.getHost(0);
+  const newcomer = cluster.getHost(3);
   cluster.isolate(a, newcomer);
   newcomer.start(null, { isJoining: true });
   cluster.settle();
@@ -381,12 +397,10 @@ describe('with a member that can only dial out', () => {
       'a node recovers its %s and the revocations',
       (lost) => {
         const cluster = new Cluster(4, { hasOperator, lung: 'http' });
-        const [a, b, closed, revoked] = [
-          cluster.getHost(0),
-          cluster.getHost(1),
-          cluster.getHost(2),
-          cluster.getHost(3),
-        ];
+        const a = cluster.getHost(0);
+        const b = cluster.getHost(1);
+        const closed = cluster.getHost(2);
+        const revoked = cluster.getHost(3);
         cluster.world.isDeaf = (number) => number === closed.number;
         const copy = a.backup();
         cluster.decide('revoke', [revoked], [a, b, closed]);
@@ -403,7 +417,9 @@ describe('with a member that can only dial out', () => {
 
     it('a node learns of a revocation that only this member has', () => {
       const cluster = new Cluster(3, { hasOperator, lung: 'http' });
-      const [a, closed, revoked] = [cluster.getHost(0), cluster.getHost(1), cluster.getHost(2)];
+      const a = cluster.getHost(0);
+      const closed = cluster.getHost(1);
+      const revoked = cluster.getHost(2);
       cluster.world.isDeaf = (number) => number === closed.number;
       const copy = a.backup();
       revoked.kill();
@@ -420,7 +436,8 @@ describe('with a member that can only dial out', () => {
 
   it('a new cluster exchanges writes', () => {
     const cluster = new Cluster(2, { hasOperator: true, lung: 'http', running: 0 });
-    const [open, closed] = [cluster.getHost(0), cluster.getHost(1)];
+    const open = cluster.getHost(0);
+    const closed = cluster.getHost(1);
     cluster.world.isDeaf = (number) => number === closed.number;
     for (const host of cluster.hosts) host.start(null, { isJoining: true });
     cluster.settle();
@@ -432,7 +449,8 @@ describe('with a member that can only dial out', () => {
 
 it.each(['store', 'newer state'])('a node of a large cluster recovers its %s under steady writes', (lost) => {
   const cluster = new Cluster(20, { hasOperator: true });
-  const [a, writer] = [cluster.getHost(0), cluster.getHost(1)];
+  const a = cluster.getHost(0);
+  const writer = cluster.getHost(1);
   expect(a.core.members().activeView?.length).toBeLessThan(computeRecoveryQuorum(19));
   for (let number = 0; number < 300; number += 1)
     cluster.world.after(50 * number, () => writer.write([{ key: 'hot', value: `${number}` }], () => {}));

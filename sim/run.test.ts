@@ -163,10 +163,11 @@ describe('forced modes under writes', () => {
     const writeOn = (turn: number): void => {
       if (isOver) return;
       const key = `w/${turn}`;
-      hosts[turn % hosts.length]?.write(
-        [{ key, value: '1' }],
-        ({ ok }) => void (ok && acknowledged.push(key)),
-      );
+      hosts[turn % hosts.length]?.write([{ key, value: '1' }], ({ ok }) => {
+        if (ok) {
+          acknowledged.push(key);
+        }
+      });
       world.after(20, () => writeOn(turn + 1));
     };
     writeOn(0);

@@ -20,7 +20,8 @@ describe('shrinking', () => {
 
   it('keeps two steps that fail only together', () => {
     const drawn = draw(12);
-    const [first, second] = [drawn.steps.at(5)?.id, drawn.steps.at(-5)?.id];
+    const first = drawn.steps.at(5)?.id;
+    const second = drawn.steps.at(-5)?.id;
     const fails = ({ steps }: Schedule): boolean =>
       [first, second].every((id) => steps.some((step) => step.id === id));
     const shrunk = shrink(drawn, pretending(fails), { runsMax: 5_000 });

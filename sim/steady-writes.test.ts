@@ -98,7 +98,8 @@ it('a member drops a tombstone that the others have collected, although sessions
     const fields = { key: 'cold', value, dot: { author: author.id, sequence: 1 }, context: [], stamp };
     return signRecord(fields, (bytes) => author.signAs(bytes));
   };
-  const [tombstone, value] = [recordOf(b, null, 1_000), recordOf(c, '1', 0)];
+  const tombstone = recordOf(b, null, 1_000);
+  const value = recordOf(c, '1', 0);
   for (const host of hosts) host.plant([tombstone]);
   world.runTo(world.now + 1_000);
   const backup = asker.backup();

@@ -256,7 +256,8 @@ describe('a liar in a lattice with bounded views', () => {
 function calm(nodes = NODES, policy: Partial<Policy> = {}, spare = 0): Lattice & { first: Host; last: Host } {
   const lattice = startLattice(7, nodes, policy, spare);
   lattice.world.runTo(CALM_AFTER_MS);
-  const [first, last] = [lattice.hosts[0], lattice.hosts.at(-1)];
+  const first = lattice.hosts[0];
+  const last = lattice.hosts.at(-1);
   if (first === undefined || last === undefined) throw new RangeError('no hosts');
   expect(areUnited(lattice.hosts)).toBe(true);
   return { ...lattice, first, last };

@@ -47,7 +47,10 @@ describe('the world', () => {
   it('delivers after the latency, later where a rule says so, and not at all where it drops', () => {
     const world = worldWith(PERFECT);
     const arrived: [number, number][] = [];
-    world.rule = (from) => (from === 0 ? 'pass' : from === 1 ? { afterMs: 10 } : 'drop');
+    world.rule = (from) => {
+      if (from === 0) return 'pass';
+      return from === 1 ? { afterMs: 10 } : 'drop';
+    };
     for (const from of [0, 1, 2]) world.send(from, 0, 'p2p', () => arrived.push([from, world.now]));
     world.runTo(100);
     expect(arrived).toEqual([

@@ -108,11 +108,17 @@ function write(
   const startedAt = world.now;
   const key = `key/${at}/${zones}/${startedAt}`;
   let outcome: WriteOutcome | null = null;
-  hosts[at]?.write([{ key, value: '1' }], (told) => (outcome = told), {
-    need: zones,
-    zones,
-    timeoutMs: 2_000,
-  });
+  hosts[at]?.write(
+    [{ key, value: '1' }],
+    (told) => {
+      outcome = told;
+    },
+    {
+      need: zones,
+      zones,
+      timeoutMs: 2_000,
+    },
+  );
   world.runUntil(() => outcome !== null, startedAt + 3_000);
   const having = hosts.filter(({ disk }) => [...disk.image.records.values()].some((one) => one.key === key));
   return {

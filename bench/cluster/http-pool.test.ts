@@ -6,9 +6,9 @@ import { HttpPool } from './http-pool.ts';
 
 it('reuses a connection, and opens a new one after the server has closed it', async () => {
   const accepted: Socket[] = [];
-  const echo = http.createServer(
-    (request, response) => void text(request).then((body) => response.end(body)),
-  );
+  const echo = http.createServer((request, response) => {
+    void text(request).then((body) => response.end(body));
+  });
   await once(echo.on('connection', (socket) => accepted.push(socket)).listen(0, '127.0.0.1'), 'listening');
   const pool = new HttpPool((echo.address() as AddressInfo).port);
   const put = async (body: string): Promise<string> => (await pool.request('PUT', '/', body)).body;

@@ -3,10 +3,10 @@ import { checkProbeMatrix } from './matrix.ts';
 describe('a matrix of probes', () => {
   it('holds when everything is as it should be, if only at a later look', async () => {
     let looks = 0;
-    const check = await checkProbeMatrix(
-      async () => [{ isAsWanted: (looks += 1) > 1, found: 'late' }],
-      'one',
-    );
+    const check = await checkProbeMatrix(async () => {
+      looks += 1;
+      return [{ isAsWanted: looks > 1, found: 'late' }];
+    }, 'one');
     expect(check).toEqual({
       claim: 'all 1 probes found the expected result (one; attempts: 2)',
       holds: true,

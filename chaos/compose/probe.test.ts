@@ -14,7 +14,9 @@ const SHOP = { http: 'GET /', tls: true, headers: { Host: 'shop.example' } };
 
 beforeAll(() => once(server.listen(0, '127.0.0.1'), 'listening'));
 afterEach(() => tls.setDefaultCACertificates(trusted));
-afterAll(() => void server.close());
+afterAll(() => {
+  server.close();
+});
 
 it.each([
   [{ http: 'GET /' }, '200 tea'],

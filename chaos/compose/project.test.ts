@@ -120,7 +120,8 @@ describe('the copy of a project', () => {
     'is refused if a mount with a harmless name is a socket, or a link to the devices',
     async () => {
       const directory = mkdtempSync(path.join(os.tmpdir(), 'aethel-project-'));
-      const [socket, link] = [path.join(directory, 'socket'), path.join(directory, 'link')];
+      const socket = path.join(directory, 'socket');
+      const link = path.join(directory, 'link');
       const server = net.createServer().listen(socket);
       try {
         await once(server, 'listening');

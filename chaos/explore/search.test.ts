@@ -34,7 +34,8 @@ describe('the search', () => {
     const nodes = ['proxy', 'api', 'worker', 'db', 'redis'];
     const services = new Map(nodes.map((name) => [name, [name]]));
     const layout = { nodes, servers: ['proxy'], services, ports: [], dependencies: ['db', 'redis', 'api'] };
-    const [choices, random] = [GENERATOR.listChoices(layout), seeded(1)];
+    const choices = GENERATOR.listChoices(layout);
+    const random = seeded(1);
     const first = GENERATOR.drawRounds(choices, [], random);
     expect(first[0]).toMatchObject({ kind: 'lost-response', who: 'db' });
     expect(findSparedServices([...first.slice(0, 1), { kind: 'kill', who: 'all' }], layout)).toEqual([
@@ -102,10 +103,10 @@ describe('the search', () => {
   it('prefers a later failure that repeats', async () => {
     const isFreeze = ({ kind }: DrawnFault): boolean => kind === 'freeze';
     const frozen = { verdict: 'fail', failed: ['convergence'] } as const;
-    const { search } = await searched(
-      (steps, run) => (run === 1 ? FAILED : steps.some(isFreeze) ? frozen : {}),
-      40,
-    );
+    const { search } = await searched((steps, run) => {
+      if (run === 1) return FAILED;
+      return steps.some(isFreeze) ? frozen : {};
+    }, 40);
 
     expect(search.failure).toMatchObject({ checker: 'convergence', steps: [{ kind: 'freeze' }] });
   });
@@ -114,10 +115,10 @@ describe('the search', () => {
     const late = { verdict: 'fail', failed: ['recovery'], rounds: 1 } as const;
     const isFirstTry = ([step]: readonly DrawnFault[]): boolean =>
       step?.kind === 'isolate' && step.who === 'leader';
-    const lossy = await searched(
-      (steps) => (isFirstTry(steps) ? late : steps.some(isPowerLoss) ? FAILED : {}),
-      20,
-    );
+    const lossy = await searched((steps) => {
+      if (isFirstTry(steps)) return late;
+      return steps.some(isPowerLoss) ? FAILED : {};
+    }, 20);
     const sound = await searched((steps) => (isFirstTry(steps) ? late : {}), 20);
 
     expect(lossy.search.failure).toMatchObject({

@@ -67,7 +67,10 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
     server.on('connection', (socket: net.Socket) => {
       cleanUps.push(() => socket.destroy());
       socket.on('error', () => undefined);
-      if (given === undefined) socket.on('data', (chunk) => (seen.received += String(chunk)));
+      if (given === undefined)
+        socket.on('data', (chunk) => {
+          seen.received += String(chunk);
+        });
     });
     await once(server.listen(0, HOST), 'listening');
     cleanUps.push(() => server.close());
@@ -77,15 +80,25 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
       const selectCondition = conditionsOf(spec as never, async (_id, text) => text.length === 2);
       return front.set({
         ...selectCondition({ from: 'api', to: 'db', role: 'sql' }),
-        hit: () => (seen.hits += 1),
+        hit: () => {
+          seen.hits += 1;
+        },
       });
     };
     const dial = async () => {
       const socket = net.connect({ host: HOST, port: front.port, allowHalfOpen: true, noDelay: true });
       cleanUps.push(() => socket.destroy());
       const client = { socket, heard: '', ending: '' };
-      socket.on('data', (chunk) => (client.heard += String(chunk)));
-      socket.on('end', () => (client.ending ||= 'closed')).on('error', () => (client.ending ||= 'reset'));
+      socket.on('data', (chunk) => {
+        client.heard += String(chunk);
+      });
+      socket
+        .on('end', () => {
+          client.ending ||= 'closed';
+        })
+        .on('error', () => {
+          client.ending ||= 'reset';
+        });
       await eventually(() => !socket.connecting);
       return client;
     };
@@ -103,7 +116,9 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
       }
       socket.end(received.digest('hex'));
     };
-    const server = net.createServer({ allowHalfOpen: true }, (socket) => void read(socket));
+    const server = net.createServer({ allowHalfOpen: true }, (socket) => {
+      void read(socket);
+    });
     const { dial } = await open(server);
     const client = await dial();
     const blocks = Array.from({ length: 100 }, (_, i) => [Buffer.from(String(i)), block]).flat();
@@ -116,9 +131,9 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
   it('loses no byte of an answer whose server has closed long before the client reads', async () => {
     const { dial } = await open(net.createServer((socket) => socket.end('x'.repeat(3_000_000))));
     const client = await dial();
-    client.socket
-      .end()
-      .on('data', () => void nextTurn(client.socket.pause()).then((socket) => socket.resume()));
+    client.socket.end().on('data', () => {
+      void nextTurn(client.socket.pause()).then((socket) => socket.resume());
+    });
     await eventually(() => client.ending !== '');
     expect([client.heard.length, client.ending]).toEqual([3_000_000, 'closed']);
   });
@@ -252,7 +267,11 @@ describe.each(Object.entries({ inThisProcess, asProgram }))('a link, %s', (_wher
   it('lets a healed fault, which still waits for its answer, hide no later one', async () => {
     let received = '';
     const { dial, inject, heal } = await open(
-      net.createServer((one) => one.on('data', (data) => (received += String(data)))),
+      net.createServer((one) =>
+        one.on('data', (data) => {
+          received += String(data);
+        }),
+      ),
     );
     const client = await dial();
     await inject({ lose: 'response' });

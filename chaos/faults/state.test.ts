@@ -72,7 +72,9 @@ function faultOf(spec: FaultSpec, start = (): void => undefined): Fault {
   const runInStateDirectory = async (script: string) =>
     String(execFileSync('bash', ['-ec', script], { cwd })).trim();
   let state = 'running';
-  const become = (next: string) => async () => void (state = next);
+  const become = (next: string) => async () => {
+    state = next;
+  };
   const node = {
     name: 'a',
     freezeMethods: ['sigstop'],

@@ -35,9 +35,10 @@ it('confirms a finding alone, sets it against the most similar fault, and groups
 
 it('lets a reliable failure stand for an earlier one that came by chance', async () => {
   let steps = 0;
-  const { lines } = await swept((since) =>
-    (steps += 1) === 1 || since.at(-1) === 'half c' ? 'stays-up' : null,
-  );
+  const { lines } = await swept((since) => {
+    steps += 1;
+    return steps === 1 || since.at(-1) === 'half c' ? 'stays-up' : null;
+  });
   expect(lines.filter((line) => /fails|alike/.test(line))).toEqual([
     expect.stringMatching(/^stays-up fails 5 of 5 times: \[c\] half its answer/),
     '  1 more trials failed alike, such as lose-answer a',
@@ -56,7 +57,9 @@ it('shrinks damage that builds up to the repetitions that it needs', async () =>
 it('makes a failure reliable that comes by chance, also if it shows only in the next trial', async () => {
   // The harm of b shows in the next trial. On its own it fails only by chance, which ends after the shrinking.
   let isLucky = true;
-  const progress = (line: string): void => void (isLucky &&= !line.startsWith('repeat'));
+  const progress = (line: string): void => {
+    isLucky &&= !line.startsWith('repeat');
+  };
   const late: Model = (since) =>
     since.at(-2) === 'lose-answer b' || (isLucky && since.join() === 'lose-answer b') ? 'stays-up' : null;
   const { lines } = await swept(late, { failFast: true, progress });
@@ -76,7 +79,10 @@ it.each([
   ['no-lost-items', 'fail', /^no-lost-items fails 0 of 1 times/m],
 ])('reports a break of %s that never comes again, with the verdict %s', async (checker, verdict, said) => {
   let steps = 0;
-  const { sweep, lines } = await swept(() => ((steps += 1) === 3 ? checker : null));
+  const { sweep, lines } = await swept(() => {
+    steps += 1;
+    return steps === 3 ? checker : null;
+  });
   expect(sweep.verdict).toBe(verdict);
   expect(lines.join('\n')).toMatch(said);
 });
@@ -88,7 +94,13 @@ it('holds no trial whose run ended before its final checks', async () => {
 
 it('does not pass when its time is over, and goes on from its state', async () => {
   let looks = 0;
-  const first = await swept(() => null, { budgetMs: 2, now: () => (looks += 1) });
+  const first = await swept(() => null, {
+    budgetMs: 2,
+    now: () => {
+      looks += 1;
+      return looks;
+    },
+  });
   expect(first.sweep.verdict).toBe('inconclusive');
   const second = await swept(() => null, {}, first.state);
   expect(second.sweep.verdict).toBe('pass');
@@ -127,7 +139,8 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
     notes: [],
   };
   const played: string[] = [];
-  let [since, starts] = [[] as string[], 0];
+  let since = [] as string[];
+  let starts = 0;
   const play = async (trials: readonly Trial[]): Promise<Played> => {
     starts += Number(since.length === 0);
     const broken: (string | null)[] = [];
@@ -153,7 +166,10 @@ async function swept(model: Model, options: Partial<SweepOptions> = {}, earlier?
   };
   const nothing = (): undefined => undefined;
   const fixed = { isOwn: () => true, repeats: 5, failFast: false, budgetMs: Infinity, now: () => 0 };
-  const refresh = async (): Promise<unknown> => (since = []);
+  const refresh = async (): Promise<unknown> => {
+    since = [];
+    return since;
+  };
   const categories = new CheckerCategories([
     recovery(null),
     staysUp,

@@ -113,7 +113,12 @@ describe('the tour', () => {
   });
 
   it('refutes every step after a checker has seen a violation', async () => {
-    const { step, check, play } = tourOn(standIns(), { heal: () => (check.verdict = 'fail') });
+    const { step, check, play } = tourOn(standIns(), {
+      heal: () => {
+        check.verdict = 'fail';
+        return check.verdict;
+      },
+    });
     await play();
     expect(step('split')?.state).toBe('pass');
     expect(step('audit')).toMatchObject({ state: 'fail', detail: { type: 'violation' } });
@@ -182,8 +187,10 @@ function standIns() {
     payers,
     openedAt: Infinity,
   } as unknown as Session;
-  const run: RoomModules['sessions']['run'] = async ({ opening, opened }) =>
-    void [opening(lab), opened(current)];
+  const run: RoomModules['sessions']['run'] = async ({ opening, opened }) => {
+    opening(lab);
+    opened(current);
+  };
   const events: RoomEvent[] = [];
   const faults = new Faults(
     cluster,
@@ -219,7 +226,14 @@ function tourOn(
   };
   const check = { verdict: 'unknown' };
   const modules = {
-    books: { check: () => [check], stopwatch: () => () => 0, settledAt: () => (settled += transfersPerLook) },
+    books: {
+      check: () => [check],
+      stopwatch: () => () => 0,
+      settledAt: () => {
+        settled += transfersPerLook;
+        return settled;
+      },
+    },
     zeca: { spend: () => undefined },
     activeProcess: () => 'north-1',
     audit: async () => ({ results: { verdict: 'pass', checks: [] } }),

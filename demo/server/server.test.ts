@@ -170,7 +170,9 @@ describe('the control room over HTTP', () => {
         { host: '127.0.0.1', port: server.port, method, path, headers, agent: false },
         (response) => {
           let text = '';
-          response.setEncoding('utf8').on('data', (part: string) => (text += part));
+          response.setEncoding('utf8').on('data', (part: string) => {
+            text += part;
+          });
           response.on('end', () =>
             resolve({ status: response.statusCode ?? 0, headers: response.headers, body: text }),
           );

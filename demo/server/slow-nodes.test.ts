@@ -29,7 +29,9 @@ let written: Written[] = [];
 
 // Each test file has modules of its own, so nothing needs to be put back.
 MACHINE_TIME.now = () => now;
-MACHINE_TIME.wait = async (ms) => void (now += ms);
+MACHINE_TIME.wait = async (ms) => {
+  now += ms;
+};
 Clients.prototype.to = ({ name }) => standIn(name);
 
 beforeEach(() => {

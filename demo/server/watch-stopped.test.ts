@@ -10,7 +10,8 @@ describe.each([false, true])('a container that does not run (adopted: %s)', (isA
 
   it('is shown as down', async () => {
     const cluster = { nodes: [node], apiToken: null } as unknown as RealCluster;
-    const [clients, done] = [new Clients(cluster), new AbortController()];
+    const clients = new Clients(cluster);
+    const done = new AbortController();
     const events: ViewEvent[] = [];
     const apply = (event: ViewEvent): void => {
       events.push(event);

@@ -29,7 +29,9 @@ export async function startDemo(): Promise<DemoProcess> {
   });
   let output = '';
   for (const stream of [child.stdout, child.stderr])
-    stream.setEncoding('utf8').on('data', (text: string) => (output += text));
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      output += text;
+    });
   const url = await poll(
     async () => {
       if (child.exitCode !== null) throw new Error(`the demo ended with ${child.exitCode}:\n${output}`);
@@ -41,7 +43,9 @@ export async function startDemo(): Promise<DemoProcess> {
   return {
     url,
     startMs: performance.now() - startedAt,
-    signal: (name) => void child.kill(name),
+    signal: (name) => {
+      child.kill(name);
+    },
     end: async () => {
       if (child.exitCode === null) {
         child.kill('SIGINT');
@@ -87,8 +91,9 @@ async function startUnderCompose(): Promise<DemoProcess> {
     const linkOf = async () => /http:\/\/127\.0\.0\.1:\d+/.exec(compose('logs', 'control'))?.[0] ?? null;
     const url = await poll(linkOf, { everyMs: 1_000, budgetMs: START_BUDGET_MS });
     if (url === null) throw new Error(`no link within ${START_BUDGET_MS} ms`);
-    const signal: DemoProcess['signal'] = (name) =>
-      void compose(name === 'SIGSTOP' ? 'pause' : 'unpause', 'control');
+    const signal: DemoProcess['signal'] = (name) => {
+      compose(name === 'SIGSTOP' ? 'pause' : 'unpause', 'control');
+    };
     return { url, startMs: performance.now() - startedAt, signal, end };
   } catch (error) {
     throw new Error(await end(), { cause: error });

@@ -64,7 +64,8 @@ function behindCache(honest: Adapter): Adapter {
     if ((cached ??= call.node.name) !== call.node.name) return honest.read(call);
     const first = cache.get(call.key) ?? { value: await honest.read(call), hits: 0 };
     cache.set(call.key, first);
-    return (first.hits += 1) === EVERY ? honest.read(call) : first.value;
+    first.hits += 1;
+    return first.hits === EVERY ? honest.read(call) : first.value;
   };
   return Object.assign(Object.create(honest) as Adapter, { read });
 }
@@ -72,8 +73,10 @@ function behindCache(honest: Adapter): Adapter {
 /** An adapter that reports success for writes that it never sent. */
 function lying(honest: Adapter): Adapter {
   let writes = 0;
-  const write: Adapter['write'] = async (call, value) =>
-    (writes += 1) % EVERY === 0 || honest.write(call, value);
+  const write: Adapter['write'] = async (call, value) => {
+    writes += 1;
+    return writes % EVERY === 0 || honest.write(call, value);
+  };
   return Object.assign(Object.create(honest) as Adapter, { write });
 }
 

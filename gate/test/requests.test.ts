@@ -53,7 +53,10 @@ it('fails open reads in a bank, and a wrong limit', async () => {
 it('fails a refused write that changes a key, and leaves a route without an answer open', async () => {
   const api = new Lattice();
   const bug: RequestHandler = async (request, response, next) => {
-    if (request.path === '/metrics' && request.method === 'HEAD') return void response.sendStatus(503);
+    if (request.path === '/metrics' && request.method === 'HEAD') {
+      response.sendStatus(503);
+      return;
+    }
     if (request.method !== 'PUT' || request.headers.origin === undefined) return next();
     const key = decodeURIComponent(request.path.split('/').at(-1) ?? '');
     await api.write([{ key, value: '1' }], null, null);

@@ -1,7 +1,8 @@
 /** One process or one witness has a wrong clock. */
 import { keyOf, World } from '../test/support/ledger-world.ts';
 
-const [NORTH, NORTH_2] = [0, 1];
+const NORTH = 0;
+const NORTH_2 = 1;
 const YEAR_MS = 365 * 86_400_000;
 const LARGE_ERRORS_MS = [45_000, -25_000, 100 * YEAR_MS, -50 * YEAR_MS];
 

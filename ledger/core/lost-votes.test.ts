@@ -4,7 +4,8 @@ import { keyOf, World } from '../test/support/ledger-world.ts';
 import { volume } from '../../chaos/test/support/volume.ts';
 import { BLANK_REGISTER, Proposer, type Reading } from './proposer.ts';
 
-const [NORTH, NORTH_2] = [0, 1];
+const NORTH = 0;
+const NORTH_2 = 1;
 
 it.each(['an old copy', 'nothing'])(
   'has no vote after a loss when the lattice has returned %s',

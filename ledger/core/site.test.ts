@@ -5,7 +5,10 @@ import { accountsOf, computeAgeMs } from './balances.ts';
 import type { Book } from './book.ts';
 import { deadlineOf, sum, type Transfer } from './schema.ts';
 
-const [NORTH, NORTH_2, SOUTH, SOUTH_2] = [0, 1, 2, 3];
+const NORTH = 0;
+const NORTH_2 = 1;
+const SOUTH = 2;
+const SOUTH_2 = 3;
 
 describe('connected sites', () => {
   it('let a payer spend the whole balance at one of them, and no more', () => {
@@ -246,8 +249,14 @@ function disturb(world: World, mayRollBack: boolean): readonly (readonly [number
       sent.slice(-8).map(([at, transfer]) => random() < 0.3 && world.submit(at ^ 1, transfer)),
     ),
     (at) => world.restart(at),
-    () => (world.isCut = random() < 0.4),
-    () => (world.loss = oneOf([0, 0.05, 0.3], random)),
+    () => {
+      world.isCut = random() < 0.4;
+      return world.isCut;
+    },
+    () => {
+      world.loss = oneOf([0, 0.05, 0.3], random);
+      return world.loss;
+    },
     () => (random() < 0.5 ? world.down.clear() : world.down.add(`n${1 + Math.floor(random() * 7)}`)),
     (at) => {
       const { key = '', witnesses = [] } = world.process(at).book?.state ?? {};

@@ -232,7 +232,8 @@ async function payUntilRemoved(at: LedgerProcess, sequence: number): Promise<voi
 }
 
 function createTransfer({ site }: LedgerProcess, leftMs = DEADLINE_MS) {
-  return { id: idOf(site, Date.now() + leftMs, (sentCount += 1)), from: 'bia', to: 'ana', amount: 1 };
+  sentCount += 1;
+  return { id: idOf(site, Date.now() + leftMs, sentCount), from: 'bia', to: 'ana', amount: 1 };
 }
 
 /** @returns the output of the audit */
@@ -247,10 +248,11 @@ async function fillNodes(): Promise<void> {
   let written = 0;
   for (const batchSize of [200, 10, 1]) {
     for (let isFull = false; !isFull && written < STATE_BYTES_MAX / 100;) {
-      const entries = Array.from({ length: batchSize }, () => ({
-        key: `filler/${(written += 1)}`,
+      const entries = Array.from({ length: batchSize }, (_, index) => ({
+        key: `filler/${written + index + 1}`,
         value: 1,
       }));
+      written += batchSize;
       isFull = (await client.batch(entries).catch(() => null)) === null;
     }
   }

@@ -84,10 +84,11 @@ it(`settles ${TRANSFERS} transfers within its memory limits, starts again, and i
   let sent = 0;
   const client = async (site: string, port: number): Promise<void> => {
     while (sent < TRANSFERS) {
-      const batch = Array.from({ length: BATCH }, () => ({
-        ...transferOf(site, `t${(sent += 1)}`, 1),
+      const batch = Array.from({ length: BATCH }, (_, index) => ({
+        ...transferOf(site, `t${sent + index + 1}`, 1),
         from: 'caio',
       }));
+      sent += BATCH;
       if (sent % 200_000 === 0)
         process.stderr.write(`${sent} transfers after ${Math.round(performance.now() - startedAt)} ms\n`);
       expect(new Set((await pay(port, batch)).map(({ outcome, reason }) => reason ?? outcome))).toEqual(

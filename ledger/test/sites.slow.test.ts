@@ -329,12 +329,10 @@ it(
     await wipe.inject({ probes: false });
     await wipe.lift();
     await cluster.nodes[3]?.kill();
-    await until(
-      async () => (
-        await south.pay([transferAt(south, 1, 1_000)], 500),
-        (await south.report())?.status === 'paused'
-      ),
-    );
+    await until(async () => {
+      await south.pay([transferAt(south, 1, 1_000)], 500);
+      return (await south.report())?.status === 'paused';
+    });
     await cluster.nodes[3]?.start();
     await south.untilServing();
     const mistyped = ['configure', '--at', south.url, '--witnesses', urlOf(3), urlOf(4), 'typo'];
@@ -353,10 +351,10 @@ it(
   async () => {
     const old = transferAt(north, 3, 2_000);
     expect((await pay(north, old)).outcome).toBe('settled');
-    const isForgotten = async (): Promise<boolean> => (
-      await pay(north, transferAt(north, 1, 2_000)),
-      (await pay(north, old)).outcome === 'archived'
-    );
+    const isForgotten = async (): Promise<boolean> => {
+      await pay(north, transferAt(north, 1, 2_000));
+      return (await pay(north, old)).outcome === 'archived';
+    };
     await until(isForgotten, 2 * WAIT_MS);
     await until(async () => !(await listEntries()).some(({ sequence }) => sequence === 1));
     await restart(north);
@@ -422,7 +420,8 @@ it(
 
 /** From Bia to Ana. */
 function transferAt({ site }: LedgerProcess, amount: number, leftMs = 20_000): Transfer {
-  return { id: idOf(site, Date.now() + leftMs, (ids += 1)), from: 'bia', to: 'ana', amount };
+  ids += 1;
+  return { id: idOf(site, Date.now() + leftMs, ids), from: 'bia', to: 'ana', amount };
 }
 
 function createInvalidTransfers(): readonly Transfer[] {

@@ -98,7 +98,8 @@ it.each(checksOf({} as CheckedParts))(
     }
     const server = apiServer({ api });
     const url = `http://127.0.0.1:${await server.listen()}`;
-    const [ready, status] = [await talk(`${url}/ready`), await talk(`${url}/api/lattice/p2p/status`)];
+    const ready = await talk(`${url}/ready`);
+    const status = await talk(`${url}/api/lattice/p2p/status`);
     await server.close();
 
     expect(logged.map(({ condition }) => condition)).toEqual([name]);
@@ -206,7 +207,9 @@ function lungs(reached: { readonly p2p: boolean | null; readonly http: boolean }
 function watching(condition: string, parts: object) {
   const clock = new HandClock();
   const logged: string[] = [];
-  const log = (message: string): void => void logged.push(message);
+  const log = (message: string): void => {
+    logged.push(message);
+  };
   const checks = checksOf(parts as CheckedParts).filter(({ name }) => name === condition);
   const watch = new ConditionWatch(
     { clock, logger: { error: log, warn: log, info: log, debug: log } },
@@ -220,7 +223,9 @@ function wholeTable() {
   const clock = new HandClock();
   const parts = healthy(clock);
   const logged: LogFields[] = [];
-  const log = (_message: string, fields: LogFields = {}): void => void logged.push(fields);
+  const log = (_message: string, fields: LogFields = {}): void => {
+    logged.push(fields);
+  };
   const logger = { error: log, warn: log, info: log, debug: log };
   const watch = new ConditionWatch({ clock, logger }, checksOf(parts as unknown as CheckedParts));
   watch.start();

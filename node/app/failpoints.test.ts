@@ -45,6 +45,8 @@ function stateWith(lines: string): string {
 
 function start(directory: string) {
   const happened: string[] = [];
-  const note = (what: string): void => void happened.push(what);
+  const note = (what: string): void => {
+    happened.push(what);
+  };
   return { happened, reach: armFailpoints(directory, { warn: note }, () => note('killed')) };
 }

@@ -9,7 +9,13 @@ it('reports each change once, when the file has settled', () => {
   writeFileSync(file, 'one');
   const clock = new HandClock();
   let changes = 0;
-  const watch = new SecretWatch({ clock, file: () => file, changed: () => (changes += 1) });
+  const watch = new SecretWatch({
+    clock,
+    file: () => file,
+    changed: () => {
+      changes += 1;
+    },
+  });
   watch.start();
   clock.pass(5_000);
   expect(changes).toBe(0);

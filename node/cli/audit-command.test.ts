@@ -18,7 +18,9 @@ async function printed(file: string): Promise<string> {
   let text = '';
   const call: Partial<Call> = {
     args: [file],
-    write: async (part) => void (text += String(part)),
+    write: async (part) => {
+      text += String(part);
+    },
     value: () => undefined,
     warn: () => undefined,
   };

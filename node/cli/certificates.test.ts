@@ -14,7 +14,8 @@ it('makes one authority if several commands start at once', async () => {
 
 describe('a place that is no regular file, or a full disk', () => {
   needs(SYMBOLIC_LINKS).it('replaces neither a symbolic link nor its target', async () => {
-    const [out, real] = [newDirectory(), join(newDirectory(), 'real.pem')];
+    const out = newDirectory();
+    const real = join(newDirectory(), 'real.pem');
     writeFileSync(real, 'old');
     symlinkSync(real, join(out, 'node.pem'));
     await expect(initTls(newDirectory(), out, [])).rejects.toThrow('not a regular file');

@@ -77,7 +77,9 @@ function callOf(bytes: Buffer, printed: Uint8Array[] = []): Call {
     Object.assign(Readable.from([bytes.subarray(0, 100), bytes.subarray(100)]), { headers: {} });
   return {
     node: () => ({ open }),
-    write: async (piece: Uint8Array) => void printed.push(piece),
+    write: async (piece: Uint8Array) => {
+      printed.push(piece);
+    },
     warn: () => {},
   } as unknown as Call;
 }

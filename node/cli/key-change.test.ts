@@ -70,7 +70,8 @@ it('waits until nodes have read the step before', async () => {
 it('refuses a step while another one waits, and still lists the keys', async () => {
   await run('add');
   const first = changeKey('use', file, 300);
-  const [second, list] = [run('remove'), run('list')];
+  const second = run('remove');
+  const list = run('list');
   await expect(second).rejects.toThrow('another command is changing it');
   expect(await list).toHaveLength(2);
   expect((await first).keys[1]).toEqual({ fingerprint: OLD, use: 'accepted' });

@@ -42,7 +42,12 @@ async function listMembers(members: Partial<NodeStatus['members']>): Promise<Rea
   const client = new NodeClient(`http://127.0.0.1:${await server.listen()}`, null);
 
   let output = '';
-  const call: Partial<Call> = { node: () => client, say: (text) => (output = text) };
+  const call: Partial<Call> = {
+    node: () => client,
+    say: (text) => {
+      output = text;
+    },
+  };
   try {
     await NODE_COMMANDS.find(({ name }) => name === 'members')?.run(call as Call);
   } finally {

@@ -8,7 +8,9 @@ import type { Env } from './values.ts';
 
 const LIST = { AETHEL_API_TOKENS_FILE: 'api.tokens' };
 const ONE = { AETHEL_API_TOKEN: 'f1c9-7ab2-44de-90b3' };
-const [all, some, near] = ['everybody', 'clients with a token', 'clients on this machine'];
+const all = 'everybody';
+const some = 'clients with a token';
+const near = 'clients on this machine';
 
 it.each<[string, Env, readonly (string | undefined)[]]>([
   ['lets this machine write, and everybody read', {}, [all, all, near]],

@@ -607,7 +607,9 @@ describe('the event stream', () => {
     const { port, lattice } = await start({ streamHeartbeatMs: 10 });
     const socket = connect(port, '127.0.0.1');
     let text = '';
-    socket.on('data', (chunk) => (text += String(chunk)));
+    socket.on('data', (chunk) => {
+      text += String(chunk);
+    });
     socket.write('GET /api/lattice/events HTTP/1.1\r\nHost: x\r\n\r\n');
     await eventually(() => lattice.listeners === 1);
     lattice.emit({ type: 'mode', from: 'P2P', to: 'HTTP', reason: 'silence\ndata: forged' });
@@ -774,7 +776,14 @@ async function start(options: ApiOptions = {}) {
 
 function quiet(logged: string[]) {
   const ignore = (): void => undefined;
-  return { error: (message: string) => void logged.push(message), warn: ignore, info: ignore, debug: ignore };
+  return {
+    error: (message: string) => {
+      logged.push(message);
+    },
+    warn: ignore,
+    info: ignore,
+    debug: ignore,
+  };
 }
 
 function parse<S extends z.ZodType>(schema: S, answer: Answer): z.infer<S> {

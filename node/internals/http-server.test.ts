@@ -21,7 +21,13 @@ it.each([
 
 it.each([
   ['abortConnection', abortConnection, 1],
-  ['destroy', (socket: { destroy(): unknown }) => void socket.destroy(), 100],
+  [
+    'destroy',
+    (socket: { destroy(): unknown }) => {
+      socket.destroy();
+    },
+    100,
+  ],
 ])('after %s, Node has parsed so many of 100 pipelined requests', async (_name, close, expected) => {
   let requests = 0;
   const server = createServer(({ socket }) => {
@@ -46,7 +52,11 @@ async function exchange(server: Server, text: string): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1').end(text);
   let received = '';
-  socket.on('data', (bytes) => (received += String(bytes))).on('error', () => undefined);
+  socket
+    .on('data', (bytes) => {
+      received += String(bytes);
+    })
+    .on('error', () => undefined);
   await new Promise((resolve) => socket.once('close', resolve));
   await once(server.close(), 'close');
   return received;

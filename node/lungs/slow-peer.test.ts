@@ -73,7 +73,11 @@ async function slowPeer() {
     socket.on('error', ignore).resume();
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
-  closables.push({ close: async () => void server.close() });
+  closables.push({
+    close: async () => {
+      server.close();
+    },
+  });
   const connectionsInAMinute = async (): Promise<number> => {
     // A connection on the loopback takes a few turns, so it stands long before any timeout.
     while (clock.monotonicMs() < 60_000) {

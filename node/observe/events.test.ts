@@ -128,7 +128,9 @@ it.each(['metrics', 'log'])(
     };
     const write = failIfBroken('log');
     const logger: Logger = {
-      error: (message) => void errors.push(message),
+      error: (message) => {
+        errors.push(message);
+      },
       warn: write,
       info: write,
       debug: write,
@@ -166,7 +168,11 @@ function start(options: { keptMax?: number } = {}) {
     {
       logger,
       clock: { wallMs: () => 5 },
-      metrics: { observe: (event) => void counted.push(event.id) },
+      metrics: {
+        observe: (event) => {
+          counted.push(event.id);
+        },
+      },
       urlOf: () => 'http://peer:8000',
     },
     options,

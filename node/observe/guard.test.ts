@@ -15,8 +15,9 @@ function fail(): never {
 function createErrorLog(): { readonly logger: Logger; readonly failedObservers: unknown[] } {
   const failedObservers: unknown[] = [];
   const ignore = (): void => undefined;
-  const error = (_message: string, fields?: LogFields): void =>
-    void failedObservers.push(fields?.['observer']);
+  const error = (_message: string, fields?: LogFields): void => {
+    failedObservers.push(fields?.['observer']);
+  };
   return { logger: { error, warn: ignore, info: ignore, debug: ignore }, failedObservers };
 }
 

@@ -107,7 +107,8 @@ it('reports the age of the newest evidence of each lung', async () => {
 
 it('counts the bytes of each lung by direction and kind', async () => {
   const metrics = new NodeMetrics({ status: () => null }, { withProcess: false });
-  const [p2p, overHttp] = [metrics.bytesOf('p2p'), metrics.bytesOf('http')];
+  const p2p = metrics.bytesOf('p2p');
+  const overHttp = metrics.bytesOf('http');
   p2p('out', 'beat', 72);
   p2p('out', 'beat', 72);
   overHttp('in', 'poll', 400);

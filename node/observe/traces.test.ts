@@ -24,7 +24,10 @@ it.each([200, 500])('does not read the endless answer %i of a receiver', async (
   let sent = 0;
   const pour = (): void => {
     sent += piece.length;
-    if (sent < bytesMax) response.write(piece, (error) => void (error ?? pour()));
+    if (sent < bytesMax)
+      response.write(piece, (error) => {
+        if (!error) pour();
+      });
     else response.end();
   };
   response.statusCode = status;

@@ -23,7 +23,8 @@ it('does not acknowledge an empty batch, because it could not sign that', () => 
 it('knows that it lacks refused records until all members have its root, not just another full one', () => {
   const node = new Node(2, ['p2p'], {}, 5_000);
   node.run(2_000);
-  const [roomy, full] = [node.peer(0), node.peer(1)];
+  const roomy = node.peer(0);
+  const full = node.peer(1);
   const record = testRecord({ author: testIdentity(2), value: `"${'x'.repeat(9_000)}"` });
   node.beatFrom(roomy, false, false, 1, 'f'.repeat(64) as Digest);
   node.step({ type: 'gossip', peer: roomy, records: [record], awaited: null });
@@ -259,7 +260,8 @@ describe('a member that left', () => {
     const { counted, majority, absent } = node.core.members();
     expect({ counted, majority }).toEqual({ counted: 3, majority: 2 });
     const silentMs = absent[0]?.silentMs ?? 0;
-    const [heardAtMs, countsUntilMs] = [node.wallMs - silentMs, node.wallMs + absenceMs - silentMs];
+    const heardAtMs = node.wallMs - silentMs;
+    const countsUntilMs = node.wallMs + absenceMs - silentMs;
     expect(absent).toEqual([{ id: gone, silentMs, heardAtMs, countsUntilMs }]);
     node.run(absenceMs - policy.forgetMs);
     expect(node.core.members()).toMatchObject({ counted: 2, majority: 2, absent: [{ countsUntilMs: null }] });

@@ -6,7 +6,8 @@ import { decodeRecord, signedOf, STAMP_AT, verifyRecord, type SignedRecord } fro
 import { volume } from '../../chaos/test/support/volume.ts';
 
 const BYTES_MAX = 1_048_576;
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 const commits = [...testCommits(ada, [1, 2, 3, 16, 40]), ...testCommits(bob, [5, 5, 33])];
 const old = Array.from({ length: 3 }, (_, i) =>
   testRecord({ author: ada, key: `old${i}`, sequence: 900 + i }),

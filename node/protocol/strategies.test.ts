@@ -284,8 +284,9 @@ class Pair {
 
   #perform(core: number, effect: Effect): void {
     const other = 1 - core;
-    const later = (to: number, input: Input, afterMs = 1): void =>
-      void this.#queue.push({ at: this.#now + afterMs, core: to, input });
+    const later = (to: number, input: Input, afterMs = 1): void => {
+      this.#queue.push({ at: this.#now + afterMs, core: to, input });
+    };
     switch (effect.type) {
       case 'timer':
         if (effect.afterMs === null) this.#timers[core]?.delete(effect.timer);

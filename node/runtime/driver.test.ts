@@ -57,7 +57,9 @@ describe('the driver', () => {
 
   it('passes the failpoints of a write and of a purge, each on its side of the flush', async () => {
     const reached: string[] = [];
-    const { store } = await collecting(async (point) => void reached.push(point));
+    const { store } = await collecting(async (point) => {
+      reached.push(point);
+    });
     const ofWrite = ['before-flush', 'after-flush', 'before-acknowledgement', 'after-acknowledgement'];
     expect(reached).toEqual([...ofWrite, ...ofWrite, 'before-purge']);
     store.finish();
@@ -571,7 +573,9 @@ describe('a write that waits for a member', () => {
     const { driver, core, store } = made;
     linkPeer(driver);
     const told: unknown[] = [];
-    const tell = (outcome: unknown): void => void told.push(outcome);
+    const tell = (outcome: unknown): void => {
+      told.push(outcome);
+    };
     driver.write([{ key: 'k', value: '1' }], null, { need: 2, timeoutMs: TIMEOUT_MS }).then(tell, tell);
     await store.asked(1);
     const root = core.state.root();
@@ -631,7 +635,8 @@ describe('gossiped records', () => {
 
   /** A node that has just flushed k1, and has received k2 and k3 since. */
   async function deferring(options: MakeOptions = {}) {
-    const [batchWriter, clock] = [new LoggingStore(), new HandClock()];
+    const batchWriter = new LoggingStore();
+    const clock = new HandClock();
     const made = make({ batchWriter, clock, ...options });
     made.driver.dispatch({ type: 'lung', lung: 'p2p', state: 'up', reason: 'test' });
     made.driver.dispatch({ type: 'link', peer, lung: 'p2p', state: 'up', reason: 'test' });

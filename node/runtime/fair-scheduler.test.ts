@@ -58,7 +58,10 @@ describe('a member that floods', () => {
 
   it('gets one slice of a turn for its heartbeats, and does not use up that of others', () => {
     const { scheduler, turn, cpu } = make();
-    const beat = (sender: string): boolean => scheduler.tryNow(sender, () => void (cpu.ms += 1));
+    const beat = (sender: string): boolean =>
+      scheduler.tryNow(sender, () => {
+        cpu.ms += 1;
+      });
     const heard = Array.from({ length: 100 }, () => beat('liar')).filter(Boolean);
     expect([heard.length, beat('honest')]).toEqual([sliceMs, true]);
     turn();
@@ -96,7 +99,11 @@ it('keeps the order of an inbox while a task waits, and lets other inboxes run',
     bytes: 1,
     waitMsMax: Infinity,
     *handle() {
-      begun.push(yield* future<string>((done) => (tell = done)));
+      begun.push(
+        yield* future<string>((done) => {
+          tell = done;
+        }),
+      );
     },
     drop: () => undefined,
   });
@@ -125,7 +132,10 @@ it('handles gossip while any number of questions wait for the disk, also of the 
 
 it('gives the heartbeats of many flooding members one slice together, and still hears each once', () => {
   const { scheduler, cpu } = make();
-  const beat = (sender: string): boolean => scheduler.tryNow(sender, () => (cpu.ms += 1));
+  const beat = (sender: string): boolean =>
+    scheduler.tryNow(sender, () => {
+      cpu.ms += 1;
+    });
   for (let n = 0; n < 1_000; n += 1) beat(`liar ${Math.floor(n / 100)}`);
   expect(cpu.ms).toBe(sliceMs + 9);
   expect(beat('honest')).toBe(true);

@@ -161,7 +161,9 @@ describe('the intake', () => {
       type: 'request-received',
       peer,
       bytes: question(records),
-      answer: (bytes) => (answered = bytes),
+      answer: (bytes) => {
+        answered = bytes;
+      },
     });
     await made.verifier.asked(1);
     await made.verifier.tell(0, (record) => record.id !== records[1]?.id);
@@ -173,7 +175,14 @@ describe('the intake', () => {
     const made = make();
     const older = question(recordsOf(1)).fill(2, 0, 1);
     let answered: Uint8Array | null = null;
-    made.sink({ type: 'request-received', peer, bytes: older, answer: (bytes) => (answered = bytes) });
+    made.sink({
+      type: 'request-received',
+      peer,
+      bytes: older,
+      answer: (bytes) => {
+        answered = bytes;
+      },
+    });
     const text = Buffer.from('other_version_4_not_2');
     const length = Buffer.from([0, text.length]);
     expect(answered).toEqual(
@@ -189,7 +198,9 @@ describe('the intake', () => {
       type: 'request-received',
       peer,
       bytes: Uint8Array.from(bytes),
-      answer: (one) => (answered = one),
+      answer: (one) => {
+        answered = one;
+      },
     });
     expect(answered).toBeNull();
   });

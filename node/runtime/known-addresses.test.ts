@@ -49,7 +49,9 @@ function start(given: object) {
   const lung = {
     addressesOf: () => world.current,
     isMissing: () => world.current.length === 0,
-    addAddress: (address: string) => void offered.push(address),
+    addAddress: (address: string) => {
+      offered.push(address);
+    },
   };
   const addresses = new KnownAddresses({
     clock,

@@ -119,7 +119,10 @@ function worldOf(roots: readonly Digest[], isHeard = true) {
       state: { root: () => OURS, lastSerial: LAST_SERIAL },
     },
     clock,
-    end: () => (world.ended += 1),
+    end: () => {
+      world.ended += 1;
+      return world.ended;
+    },
   } as unknown as LeavingModules;
   world.leaving = new Leaving(modules);
   return world;

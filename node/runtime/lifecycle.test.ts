@@ -2,7 +2,9 @@ import { Lifecycle, type LifecycleModules, type LifecycleOptions } from './lifec
 
 it('keeps the driver and its heartbeats running until the clients have left', async () => {
   const done: string[] = [];
-  const does = (what: string) => async () => void done.push(what);
+  const does = (what: string) => async () => {
+    done.push(what);
+  };
   const nothing = (): void => undefined;
   const lull = Promise.withResolvers<void>();
   const modules = {

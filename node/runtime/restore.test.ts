@@ -13,7 +13,9 @@ describe('a restore', () => {
   it('loads all records, and lets the event loop continue meanwhile', async () => {
     const storage = await storageWith(RECORDS);
     let turns = 0;
-    const turn = async (): Promise<void> => void (turns += 1);
+    const turn = async (): Promise<void> => {
+      turns += 1;
+    };
     const { core } = await restore({ storage, newCore, clock: clockOf(25), turn });
     expect(turns).toBeGreaterThan(5);
     const { meta, records } = storage.load();
@@ -56,5 +58,12 @@ function newCore(): Core {
 /** Every look at it takes so long. */
 function clockOf(stepMs: number): Clock {
   let now = 0;
-  return { wallMs: () => 0, monotonicMs: () => (now += stepMs), after: () => () => undefined };
+  return {
+    wallMs: () => 0,
+    monotonicMs: () => {
+      now += stepMs;
+      return now;
+    },
+    after: () => () => undefined,
+  };
 }

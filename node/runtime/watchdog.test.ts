@@ -45,6 +45,8 @@ function make() {
     }
   };
   let reports = 0;
-  const watchdog = new Watchdog({ after }, 3_000, () => (reports += 1));
+  const watchdog = new Watchdog({ after }, 3_000, () => {
+    reports += 1;
+  });
   return { watchdog, pass, timers, reports: () => reports };
 }

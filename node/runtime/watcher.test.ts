@@ -114,9 +114,15 @@ describe('a watcher', () => {
     const world = new World();
     await world.writeLarge('k');
     let wakes = 0;
-    const watcher = world.watch('k', null, () => (wakes += 1));
+    const watcher = world.watch('k', null, () => {
+      wakes += 1;
+      return wakes;
+    });
     let during: readonly Watched[] = [];
-    world.stored = () => (during = watcher.next(PIECE));
+    world.stored = () => {
+      during = watcher.next(PIECE);
+      return during;
+    };
     await world.driver.write([{ key: 'k', value: '1' }], null);
     expect(during).toMatchObject([{ type: 'snapshot' }]);
     expect(wakes).toBeGreaterThan(0);

@@ -132,7 +132,9 @@ it('verifies a few records in place', () => {
   const { verifier } = make();
   let told: Verdicts = [];
   const records = recordsOf(VERIFYING_DEFAULTS.awayMin - 1);
-  verifier.verify(records, (verdicts) => (told = verdicts));
+  verifier.verify(records, (verdicts) => {
+    told = verdicts;
+  });
   expect(told).toEqual(records);
 });
 

@@ -9,7 +9,8 @@ import type { NodeId } from '../protocol/ids.ts';
 import { IDENTITY_FILE } from './identity.ts';
 import { MemberFile, readSavedMembers } from './member-file.ts';
 
-const [ADA, BOB] = [testIdentity(1).id, testIdentity(2).id];
+const ADA = testIdentity(1).id;
+const BOB = testIdentity(2).id;
 
 it('keeps a current file when nothing can be written, and removes an outdated one', async () => {
   const stateDir = await createStateDirectory();

@@ -128,7 +128,8 @@ describe('slots', () => {
   needs(BYTE_RANGE_LOCKS, SIGNALS).it(
     'are free once their holder was killed, but not while it is frozen',
     async () => {
-      const [first, second] = [start('0', 'state'), start('1', 'state')];
+      const first = start('0', 'state');
+      const second = start('1', 'state');
       await Promise.all([saidBy(first), saidBy(second)]);
       second.kill('SIGSTOP');
       await end(first, 'SIGKILL');

@@ -74,7 +74,9 @@ describe('the stored log of commits', () => {
 
   it('ends with a file that is set aside, so that a crash during the start cannot keep its name', async () => {
     const storage = await withRecords();
-    damageValue(storage.file, 'record 50 ', (bytes, at) => void bytes.fill(0, at - (at % PAGE), at));
+    damageValue(storage.file, 'record 50 ', (bytes, at) => {
+      bytes.fill(0, at - (at % PAGE), at);
+    });
     await (await LmdbStorage.open(dir, { maySetAside: true })).close();
     const again = await LmdbStorage.open(dir);
     expect(again.commitLog()).toBeNull();
@@ -141,7 +143,9 @@ describe('the stored log of commits', () => {
   /** Opens the store as a lone node does, and collects its warnings and errors. */
   async function watched() {
     const lines: LogFields[] = [];
-    const note = (message: string, fields?: LogFields): void => void lines.push({ message, ...fields });
+    const note = (message: string, fields?: LogFields): void => {
+      lines.push({ message, ...fields });
+    };
     const logger = { error: note, warn: note, info() {}, debug() {} };
     const storage = await LmdbStorage.open(dir, { logger });
     return { storage, lines };

@@ -16,7 +16,8 @@ const nodes = useClosables<NodeProcess>();
 it(
   'names the token of who switched the lung',
   async () => {
-    const [tokens, state] = [join(newDirectory(), 'api.tokens'), newDirectory()];
+    const tokens = join(newDirectory(), 'api.tokens');
+    const state = newDirectory();
     const token = runToken(['add', 'anna', 'operate', 'read'], tokens);
     const env = { AETHEL_API_TOKENS_FILE: tokens, AETHEL_STATE_DIR: state, AETHEL_API_READS: 'open' };
     const first = await startedNode(nodes, env);

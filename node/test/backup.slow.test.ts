@@ -48,7 +48,10 @@ it('is whole although clients write, overwrite and delete meanwhile', async () =
   const backup = spawn(process.execPath, [MAIN, 'backup', file, '--at', url], { env: {}, cwd: directory });
   const ended = once(backup, 'exit');
   let isOver = false;
-  void ended.then(() => (isOver = true));
+  void ended.then(() => {
+    isOver = true;
+    return isOver;
+  });
   for (let round = 0; !isOver; round += 1) {
     await write(url, round % KEYS, (round % KEYS) + 20, () => `round ${round}`);
     await talk(keyUrl(url, `k/${(round * 7) % KEYS}`), 'DELETE');

@@ -90,7 +90,9 @@ needs(OPENSSL, SIGNALS).describe('a reload', () => {
 /** A node that has all its secrets in files. */
 async function started(through: readonly string[] = []) {
   const { pem: ca, server } = throwAwayCa(['IP:127.0.0.1'], 30);
-  const [dir, port, token] = [newDirectory(), await freePort(), randomBytes(32).toString('hex')];
+  const dir = newDirectory();
+  const port = await freePort();
+  const token = randomBytes(32).toString('hex');
   const files: Readonly<Record<string, string>> = {
     TLS_CERT: server.cert + server.key,
     TLS_CLIENT_CA: ca,

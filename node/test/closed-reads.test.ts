@@ -21,7 +21,8 @@ const nodes = useClosables<NodeProcess>();
 it(
   'shows nothing without the token, and keeps in sync over HTTP',
   async () => {
-    const [one, other] = [await freePort(), await freePort()];
+    const one = await freePort();
+    const other = await freePort();
     for (const [port, peer] of [
       [one, other],
       [other, one],
@@ -58,7 +59,8 @@ it(
 it(
   'answers 401 to an unencrypted request, even with a MAC of the cluster key',
   async () => {
-    const [node, port] = [new NodeProcess(), await freePort()];
+    const node = new NodeProcess();
+    const port = await freePort();
     nodes.push(node);
     node.start(environment(port, { AETHEL_API_TOKEN: TOKEN, AETHEL_API_READS: 'token' }));
     await node.says('LATTICE READY', BUDGET_MS);
@@ -70,7 +72,8 @@ it(
     );
     const statuses: number[] = [];
     for (const path of ['state', 'state/account', 'state?entries=1', 'backup', 'sync']) {
-      const [method, target] = [path === 'sync' ? 'POST' : 'GET', `/api/lattice/${path}`];
+      const method = path === 'sync' ? 'POST' : 'GET';
+      const target = `/api/lattice/${path}`;
       statuses.push((await fetch(url + target, { method, headers: macHeaders(method, target, to) })).status);
     }
     expect(statuses).toEqual([401, 401, 401, 401, 401]);

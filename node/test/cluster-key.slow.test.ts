@@ -84,7 +84,8 @@ it('changes its key in three steps, node by node, and all stay connected by both
 
 it('changes its key by three commands while all nodes run, and no write fails', async () => {
   const places = await placesOf(4);
-  const [members, last] = [places.slice(0, 3), places[3]];
+  const members = places.slice(0, 3);
+  const last = places[3];
   const file = join(newDirectory(), 'cluster.key');
   writeFileSync(file, OLD, { mode: 0o600 });
   const env = { AETHEL_CLUSTER_KEY_FILE: file };

@@ -71,7 +71,9 @@ needs(SIGNALS).it(
       env,
     });
     let text = '';
-    watch.stdout.on('data', (chunk: Buffer) => (text += chunk.toString()));
+    watch.stdout.on('data', (chunk: Buffer) => {
+      text += chunk.toString();
+    });
     const reads = (expected: string): Promise<true | null> =>
       poll(async () => (text === expected ? true : null), { everyMs: 20, budgetMs: 60_000 });
     const before = 'snapshot\nput\tseen/before\t"1"\n';

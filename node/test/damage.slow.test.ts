@@ -19,13 +19,18 @@ const VALUE = valueOf(KEYS / 2);
 const DAMAGES: readonly (readonly [string, (file: string) => void, RegExp])[] = [
   [
     'a flipped byte in a value',
-    (file) => damageValue(file, VALUE, (bytes, at) => void (bytes[at] = (bytes[at] ?? 0) ^ 0x20)),
+    (file) =>
+      damageValue(file, VALUE, (bytes, at) => {
+        bytes[at] = (bytes[at] ?? 0) ^ 0x20;
+      }),
     /serial 31, key \\?"key-30/g,
   ],
   [
     'a page of zeros',
     (file) =>
-      damageValue(file, VALUE, (bytes, at) => void bytes.fill(0, at - (at % PAGE), at - (at % PAGE) + PAGE)),
+      damageValue(file, VALUE, (bytes, at) => {
+        bytes.fill(0, at - (at % PAGE), at - (at % PAGE) + PAGE);
+      }),
     /LMDB cannot read it/g,
   ],
   ['a file that is cut short', (file) => truncateSync(file, PAGE * 3), /LMDB cannot read it/g],

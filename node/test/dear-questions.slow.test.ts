@@ -64,7 +64,8 @@ describe('a member that asks for everything without end', () => {
   }
 
   it('gets few answers, and the node stays a member on P2P that is ready', async () => {
-    const [[victim], [url]] = [nodes, urls];
+    const [victim] = nodes;
+    const [url] = urls;
     if (victim === undefined || url === undefined) throw new Error('no nodes');
     for (let from = 0; from < RECORDS; from += 500) {
       const entries = Array.from({ length: 500 }, (_, n) => ({

@@ -16,7 +16,8 @@ needs(OPENSSL, LINUX).it(
   'reports a certificate that expires while the node runs, until it is renewed',
   async () => {
     const dir = newDirectory();
-    const [pem, clock] = [join(dir, 'node.pem'), join(dir, 'clock.cjs')];
+    const pem = join(dir, 'node.pem');
+    const clock = join(dir, 'clock.cjs');
     const install = (days: number): number => {
       const { cert, key } = throwAwayCa(['IP:127.0.0.1'], days).server;
       writeFileSync(pem, cert + key, { mode: 0o600 });

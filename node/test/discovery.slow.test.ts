@@ -12,7 +12,9 @@ describe('a node that was told one address only', () => {
   it.each(volume(['HTTP'], ['HTTP', 'P2P']))(
     'of %s, breathes through both lungs, and so does the other, which was told nothing',
     async (told) => {
-      const [httpA, httpB, p2pB] = [await freePort(), await freePort(), await freePort()];
+      const httpA = await freePort();
+      const httpB = await freePort();
+      const p2pB = await freePort();
       start(
         httpA,
         told === 'HTTP'
@@ -50,7 +52,9 @@ describe('a node that was told one address only', () => {
   needs({ description: 'IPv6', isMet: hasIpv6 }).it(
     'of IPv6 breathes through both lungs',
     async () => {
-      const [httpA, httpB, p2pB] = [await freePort(), await freePort(), await freePort()];
+      const httpA = await freePort();
+      const httpB = await freePort();
+      const p2pB = await freePort();
       start(httpA, {
         AETHEL_HTTP_HOST: '::1',
         AETHEL_P2P_LISTEN: '/ip6/::1/tcp/0',

@@ -41,7 +41,8 @@ describe('a node whose disk is full', () => {
       const node = new NodeProcess();
       nodes.push(node);
       const disk = diskOf(node);
-      const [port, peerPort] = [await freePort(), await freePort()];
+      const port = await freePort();
+      const peerPort = await freePort();
       const url = `http://127.0.0.1:${port}`;
       const env = environment(port, { AETHEL_STATE_DIR: join(disk, 'state') });
       node.start(env);
@@ -204,10 +205,12 @@ describe('a node whose disk is full', () => {
   needs(MOUNTS).it(
     'refuses members’ records at the reserve, takes their deletes, and then fetches the rest',
     async () => {
-      const [small, large] = [new NodeProcess(), new NodeProcess()];
+      const small = new NodeProcess();
+      const large = new NodeProcess();
       nodes.push(small, large);
       const disk = diskOf(small, '24m');
-      const [smallPort, largePort] = [await freePort(), await freePort()];
+      const smallPort = await freePort();
+      const largePort = await freePort();
       const [smallUrl, largeUrl] = [`http://127.0.0.1:${smallPort}`, `http://127.0.0.1:${largePort}`];
       const reasons = async (url: string): Promise<string> => {
         const { body } = await talk(`${url}/ready`);

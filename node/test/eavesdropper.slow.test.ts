@@ -39,7 +39,8 @@ needs(LOOPBACK_RANGE).it.each([
     const urls = members.map(({ http }) => `http://${CLIENTS_HOST}:${http}`);
     const secrets = new Set<string>();
     for (let n = 0; n < WRITES; n += 1) {
-      const [key, value] = [`secret-key-${n}`, `secret-value-${n}-${'x'.repeat(n)}`];
+      const key = `secret-key-${n}`;
+      const value = `secret-value-${n}-${'x'.repeat(n)}`;
       const { status, body } = await talk(keyUrl(urls[n % 3] ?? '', key), 'PUT', { value });
       expect(status).toBe(201);
       secrets.add(String(body['merkle_root']));
@@ -77,8 +78,10 @@ needs(LOOPBACK_RANGE).it.each([
 const tappedPorts = new Map<WireTap | undefined, Promise<number>>();
 
 async function listened(): Promise<Member> {
-  const [http, p2p] = [await freePort(), await freePort()];
-  const [httpTap, p2pTap] = [new WireTap(http), new WireTap(p2p)];
+  const http = await freePort();
+  const p2p = await freePort();
+  const httpTap = new WireTap(http);
+  const p2pTap = new WireTap(p2p);
   for (const tap of [httpTap, p2pTap]) {
     tappedPorts.set(tap, tap.start());
     ends.push(() => tap.stop());

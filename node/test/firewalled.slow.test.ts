@@ -75,7 +75,9 @@ needs(SITE_TOOLS).describe('a site behind an HTTPS-only proxy', () => {
   }, 300_000);
 
   async function openSites(): Promise<{ readonly branch: Site; readonly centre: Site }> {
-    const [branch, gate, centre] = [await newSite(), await newSite(), await newSite()];
+    const branch = await newSite();
+    const gate = await newSite();
+    const centre = await newSite();
     for (const [site, name, near, far] of [
       [branch, 'branch', GATE.fromBranch, BRANCH],
       [centre, 'centre', GATE.fromCentre, CENTRE],

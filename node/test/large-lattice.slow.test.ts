@@ -53,7 +53,8 @@ describe('twelve nodes with bounded views, of which each knows the address of th
       let writes = 0;
       // A writer asks members over HTTP after a second, and a slow machine can take longer than that.
       const withoutQuestions = async () => {
-        const [before, asked] = [await gossiped(), await bytesOf(writer, 'http', 'out', 'exchange')];
+        const before = await gossiped();
+        const asked = await bytesOf(writer, 'http', 'out', 'exchange');
         const answer = await put(writer, `all-${(writes += 1)}`, 'all');
         const reached = (await gossiped()).filter((bytes, n) => bytes > (before[n] ?? Infinity)).length;
         return (await bytesOf(writer, 'http', 'out', 'exchange')) === asked ? { ...answer, reached } : null;

@@ -13,7 +13,8 @@ const BUDGET_MS = 20_000;
 const nodes = useClosables<NodeProcess>();
 
 it('keeps large values over a kill, gives them to a newcomer, and counts little memory for them', async () => {
-  const [port, otherPort] = [await freePort(), await freePort()];
+  const port = await freePort();
+  const otherPort = await freePort();
   const [url, otherUrl] = [port, otherPort].map((at) => `http://127.0.0.1:${at}`);
   if (url === undefined || otherUrl === undefined) return;
   const node = started(port, otherUrl);
@@ -77,7 +78,8 @@ itInFull(
 
 /** Two members with two values. In the store of `node`, the value of key-1 is damaged while the node runs. */
 async function damagedPair() {
-  const [port, otherPort] = [await freePort(), await freePort()];
+  const port = await freePort();
+  const otherPort = await freePort();
   const [url, otherUrl] = [`http://127.0.0.1:${port}`, `http://127.0.0.1:${otherPort}`];
   const node = started(port, otherUrl);
   const other = started(otherPort, url);

@@ -54,7 +54,9 @@ describe('the log of commits of a lone node', () => {
     await write('a');
     const old = await log();
     await restart('SIGTERM', () => {
-      damageValue(file, 'the value of a', (bytes, at) => void bytes.fill(0, at, at + 1));
+      damageValue(file, 'the value of a', (bytes, at) => {
+        bytes.fill(0, at, at + 1);
+      });
       writeFileSync(join(stateDir, 'accept-loss'), '');
     });
     await write('b');

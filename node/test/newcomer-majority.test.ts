@@ -36,7 +36,8 @@ it('refuses w=majority and w=all until it has met a member, but not after all ot
 }, 90_000);
 
 it('is a majority of one if all its addresses are its own', async () => {
-  const [port, multiaddr] = [await freePort(), `/ip4/127.0.0.1/tcp/${await freePort()}`];
+  const port = await freePort();
+  const multiaddr = `/ip4/127.0.0.1/tcp/${await freePort()}`;
   const url = `http://127.0.0.1:${port}`;
   const node = new NodeProcess();
   nodes.push(node);

@@ -62,7 +62,8 @@ it.each([
 it(
   'import carries over what list prints: keys, exact values and expiry times',
   async () => {
-    const [from, to] = [await startedNode(nodes), await startedNode(nodes)];
+    const from = await startedNode(nodes);
+    const to = await startedNode(nodes);
     const entries = [
       String.raw`"key":"a/../%2F \"\n\u0000${'\u2028'}😀","value":"\\ ${'\u2029'} \ud800"`,
       '"key":"big","value":[9007199254740991,1e+300,-0,{"b":1,"__proto__":{}}]',

@@ -74,7 +74,8 @@ describe('behind a proxy', () => {
   }, 60_000);
 
   async function opened(habits: Habits): Promise<World> {
-    const [portA, portB] = [await freePort(), await freePort()];
+    const portA = await freePort();
+    const portB = await freePort();
     const proxy = new ReverseProxy(portB, habits);
     // To a URL that is not of the loopback, a node that listens there does not tell its port. So the one behind the
     // proxy finds no other way.

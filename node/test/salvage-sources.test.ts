@@ -15,7 +15,9 @@ import { testCommits, testIdentity, testRecord } from '../../test/support/record
 
 const MAIN = process.env['BUILT_NODE'] ?? '';
 const BUDGET_MS = 120_000;
-const [ada, bob, operator] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const operator = testIdentity(3);
 
 const other = createWrite('other', '1', 1);
 const oldBalance = createWrite('balance', '"old balance"', 2);

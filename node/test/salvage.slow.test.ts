@@ -293,7 +293,8 @@ function zeroPageOf(member: Member, n: number): void {
 
 /** Changes the file in place, at each copy of this value. */
 function overwrite(member: Member, n: number, how: (at: number) => readonly [number, Buffer]): void {
-  const [content, text] = [readFileSync(fileOf(member)), `the value of ${n} `];
+  const content = readFileSync(fileOf(member));
+  const text = `the value of ${n} `;
   expect(content.includes(text)).toBe(true);
   const file = openSync(fileOf(member), 'r+');
   for (let at = content.indexOf(text); at >= 0; at = content.indexOf(text, at + 1)) {

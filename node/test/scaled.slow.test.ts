@@ -33,7 +33,8 @@ afterAll(async () => {
 });
 
 it('5 → 2 → 5 takes writes of a majority again within a minute, and counts all five in the end', async () => {
-  const [leaving, environmentsOfLeaving] = [nodes.slice(2), environments.slice(2)];
+  const leaving = nodes.slice(2);
+  const environmentsOfLeaving = environments.slice(2);
   for (const node of leaving) node.kill('SIGTERM');
   for (const node of leaving) expect(await node.ended(BUDGET_MS)).toBe(0);
   await until(async () => ((await put(0, 'two', 'majority')) ? true : null), nodes, SMALLER_MS);

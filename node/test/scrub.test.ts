@@ -124,7 +124,8 @@ describe('the scrub', () => {
       return storage.read(serial);
     };
     const bodies = new Bodies({ read }, { packedBytesMax: 1_024, youngBytesMax });
-    const [self, author] = [testIdentity(1), testIdentity(2)];
+    const self = testIdentity(1);
+    const author = testIdentity(2);
     const replica = new Replica(
       { self: self.id, sign: (bytes) => self.sign(bytes), bodies },
       REPLICA_DEFAULTS,

@@ -24,7 +24,9 @@ describe('a newcomer behind a line that breaks', () => {
   needs(LOOPBACK_RANGE).it.each(['http', 'p2p'] as const)(
     'takes the whole state over %s all the same',
     async (lung) => {
-      const [httpA, p2pA, httpB] = [await freePort(), await freePort(), await freePort()];
+      const httpA = await freePort();
+      const p2pA = await freePort();
+      const httpB = await freePort();
       // Where the newcomer is seen it answers no HTTP: the other side would ask it directly, past the line.
       const hostB = '127.0.0.2';
       const [urlA, urlB] = [`http://127.0.0.1:${httpA}`, `http://${hostB}:${httpB}`];

@@ -61,7 +61,8 @@ async function startedSquid(memberPort: string): Promise<string> {
   const port = await freePort();
   // Squid gives up root before it reads the hosts, and only root may enter the directory of the test run.
   const directory = mkdtempSync('/tmp/aethel-squid-');
-  const [hosts, config] = [join(directory, 'hosts'), join(directory, 'squid.conf')];
+  const hosts = join(directory, 'hosts');
+  const config = join(directory, 'squid.conf');
   writeFileSync(hosts, `127.0.0.1 ${NAME}\n`);
   const lines = [
     `http_port 127.0.0.1:${port}`,
@@ -82,7 +83,9 @@ async function startedSquid(memberPort: string): Promise<string> {
   chmodSync(directory, 0o755);
   const squid = spawn('squid', ['-N', '-d', '1', '-n', `test${port}`, '-f', config], { env: { PATH } });
   let output = '';
-  squid.stderr.on('data', (chunk: Buffer) => (output += chunk.toString()));
+  squid.stderr.on('data', (chunk: Buffer) => {
+    output += chunk.toString();
+  });
   const exited = once(squid, 'exit');
   ends.push(async () => {
     squid.kill('SIGTERM');

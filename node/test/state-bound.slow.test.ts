@@ -73,7 +73,8 @@ it('refuses with 507 what the store may not take, and serves the rest', async ()
 }, 60_000);
 
 it('a member with less room stops taking, says so, and takes the rest once there is room', async () => {
-  const [port, otherPort] = [await freePort(), await freePort()];
+  const port = await freePort();
+  const otherPort = await freePort();
   const others = (of: number) => ({ AETHEL_LATTICE_NODES: `http://127.0.0.1:${of}` });
   const large = await started(others(otherPort), port);
   const small = await started({ AETHEL_STATE_BYTES_MAX: String(BOUND), ...others(port) }, otherPort);

@@ -60,7 +60,13 @@ describe('a state directory', () => {
 
   const places: readonly (readonly [string, () => string])[] = [
     ['relative, with blanks and more than ASCII', () => 'a  b/état 状態'],
-    ['behind a symbolic link', () => (mkdirSync(join(parent, 'real')), link('real', 'link'))],
+    [
+      'behind a symbolic link',
+      () => {
+        mkdirSync(join(parent, 'real'));
+        return link('real', 'link');
+      },
+    ],
     ['very long', () => join(parent, 'x'.repeat(120), 'y'.repeat(120))],
   ];
   needs(LINUX).it.each(volume(places.slice(0, 1), places))('serves that is %s', async (_what, make) => {

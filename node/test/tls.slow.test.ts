@@ -22,8 +22,10 @@ needs(OPENSSL).it(
   'a running node takes its next certificate from the same files',
   async () => {
     const dir = newDirectory();
-    const [cert, key] = [join(dir, 'cert.pem'), join(dir, 'key.pem')];
-    const [first, second] = [throwAwayCa(['IP:127.0.0.1']), throwAwayCa(['IP:127.0.0.1'])];
+    const cert = join(dir, 'cert.pem');
+    const key = join(dir, 'key.pem');
+    const first = throwAwayCa(['IP:127.0.0.1']);
+    const second = throwAwayCa(['IP:127.0.0.1']);
     const install = ({ server }: ThrowAwayCa): void => {
       writeFileSync(key, server.key, { mode: 0o600 });
       writeFileSync(cert, server.cert);

@@ -35,7 +35,8 @@ it(
   async () => {
     const file = join(newDirectory(), 'api.tokens');
     const headers = { Authorization: `Bearer ${runToken(['add', 'leaked', 'write'], file)}` };
-    const [node, port] = [new NodeProcess(), await freePort()];
+    const node = new NodeProcess();
+    const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
     nodes.push(node);
     node.start(environment(port, { AETHEL_API_TOKENS_FILE: file }));
@@ -56,8 +57,10 @@ it(
     const bearer = (name: string, role: string) => ({
       Authorization: `Bearer ${runToken(['add', name, role], file)}`,
     });
-    const [reader, writer] = [bearer('reader', 'read'), bearer('writer', 'write')];
-    const [node, port] = [new NodeProcess(), await freePort()];
+    const reader = bearer('reader', 'read');
+    const writer = bearer('writer', 'write');
+    const node = new NodeProcess();
+    const port = await freePort();
     const url = `http://127.0.0.1:${port}`;
     nodes.push(node);
     node.start(environment(port, { AETHEL_API_TOKENS_FILE: file }));

@@ -110,7 +110,8 @@ async function places(count: 3): Promise<[Place, Place, Place]>;
 async function places(count: number): Promise<Place[]> {
   const all: Place[] = [];
   while (all.length < count) {
-    const [http, p2p] = [await freePort(), `/ip4/127.0.0.1/tcp/${await freePort()}`];
+    const http = await freePort();
+    const p2p = `/ip4/127.0.0.1/tcp/${await freePort()}`;
     const more = { AETHEL_P2P_ENABLED: 'true', AETHEL_P2P_LISTEN: p2p, AETHEL_API_INSECURE: 'true' };
     all.push({ url: `http://127.0.0.1:${http}`, p2p, env: environment(http, more) });
   }

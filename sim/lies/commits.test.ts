@@ -131,7 +131,13 @@ function clusterWith(lie: LieName) {
 
 function written(world: World, writer: Host, key: string, need: number): WriteOutcome | null {
   let outcome: WriteOutcome | null = null;
-  writer.write([{ key, value: '1' }], (one) => void (outcome = one), { need, timeoutMs: 1_000 });
+  writer.write(
+    [{ key, value: '1' }],
+    (one) => {
+      outcome = one;
+    },
+    { need, timeoutMs: 1_000 },
+  );
   world.runTo(world.now + 2_000);
   return outcome;
 }

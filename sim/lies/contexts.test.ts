@@ -11,7 +11,10 @@ import { liarOn } from '../liars-trial.ts';
 import { rngOf } from '../rng.ts';
 import { World, WORLD_DEFAULTS } from '../world.ts';
 
-const [eve, mallory, oscar, trudy] = [testIdentity(91), testIdentity(92), testIdentity(93), testIdentity(94)];
+const eve = testIdentity(91);
+const mallory = testIdentity(92);
+const oscar = testIdentity(93);
+const trudy = testIdentity(94);
 
 it.each([[[eve, mallory]], [[eve, mallory, oscar, trudy]]])(
   'members agree although records claim to replace each other in a circle (%#)',

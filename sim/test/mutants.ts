@@ -190,7 +190,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'accuses others after its own stall',
     point: 'scaled-time',
-    code: () => 'this.#scaledNow += now - lastAt;',
+    code: () => 'this.#scaledNow += now - previousStepAt;',
     seedsMax: 10,
     broken: ['P3'],
   },

@@ -44,7 +44,8 @@ it.each([
 
 async function github(runner: Runner): Promise<void> {
   const [lab] = Action.parse(yamlAt('action.yml')).runs.steps;
-  const [action, output] = ['/action', '/tmp/output'];
+  const action = '/action';
+  const output = '/tmp/output';
   // A hosted runner has fetched the action, and has the docker command.
   await runner.must(`git clone --quiet --shared ${REPOSITORY} ${action}; cd ${action}
     git checkout --quiet ${runner.commit}; scripts/bootstrap/docker-engine.sh`);

@@ -21,7 +21,9 @@ interface Service {
 
 describe.each(['current', 'oldest', 'installed'] as const)('the %s Compose', (version) => {
   let terminal: Terminal;
-  beforeAll(() => void (terminal = openNewMachine(version)));
+  beforeAll(() => {
+    terminal = openNewMachine(version);
+  });
   afterAll(() => terminal.close());
 
   it('starts five nodes, and one reads what another wrote', async () => {

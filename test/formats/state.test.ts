@@ -21,7 +21,8 @@ import { fixture, frozen, hex } from './fixtures.ts';
 
 /** The roots differ because the node published the end of its audit log after the backup. */
 const STATE = frozen<{ madeAtMs: number; root: string; backupRoot: string; log: object }>('state.json');
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 const ENTRIES = {
   'plain/ação': { value: { cents: 1250, tags: ['a', null] } },
   counter: { value: 70 },

@@ -26,7 +26,8 @@ import * as sync from '../../node/protocol/sync/codec.ts';
 import { testCommits, testIdentity, testRecord } from '../support/records.ts';
 import { frozen, hex, PASSPHRASE, wire } from './fixtures.ts';
 
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 const root = 'ab'.repeat(32) as Digest;
 const signature = Buffer.alloc(64, 5);
 const body = Buffer.from('body');

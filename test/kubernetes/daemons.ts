@@ -36,7 +36,9 @@ export class Daemons {
       stdio: ['ignore', log, log],
     });
     closeSync(log);
-    child.on('error', (error) => (this.#failure ??= error));
+    child.on('error', (error) => {
+      this.#failure ??= error;
+    });
     const ended = new Promise<void>((resolve) => {
       child.on('close', () => {
         const lastLines = readFileSync(logFile, 'utf8').split('\n').slice(-LOG_LINES_SHOWN);

@@ -84,7 +84,8 @@ async function scaling(): Promise<void> {
 
 /** The change also lets Kubernetes inject the variables of Services. */
 async function rollingUpdate(): Promise<void> {
-  const [from, old] = [pods.history.length, pods.now];
+  const from = pods.history.length;
+  const old = pods.now;
   await during(async () => {
     await kubectl([
       'patch',

@@ -90,9 +90,9 @@ export class Project {
         ...env,
       },
     });
-    const exit = new Promise<number | null>(
-      (resolve, reject) => void child.on('exit', resolve).on('error', reject),
-    );
+    const exit = new Promise<number | null>((resolve, reject) => {
+      child.on('exit', resolve).on('error', reject);
+    });
     const all = Promise.all([exit, text(child.stdout), text(child.stderr)]);
     return { pid: child.pid ?? NaN, ended: all.then(([code, stdout, stderr]) => ({ code, stdout, stderr })) };
   }

@@ -17,8 +17,10 @@ import { freshWrites, Writer } from './writer.ts';
 const REPLICAS = 5;
 const { signal } = new AbortController();
 
-const [first, second] = [new Checkout(8440), new Checkout(8448)];
-const [byOne, byMost] = [new Writer(first.urls, '1'), new Writer(first.urls, 'majority')];
+const first = new Checkout(8440);
+const second = new Checkout(8448);
+const byOne = new Writer(first.urls, '1');
+const byMost = new Writer(first.urls, 'majority');
 const writers = [byOne, byMost];
 let identities: readonly string[] = [];
 

@@ -26,7 +26,8 @@ export function checkBalancer(program: Program): Requirement {
 
 /** @param more one more line of settings */
 export async function startBalancer(program: Program, urls: readonly string[], more = ''): Promise<Balancer> {
-  const [directory, port] = [newDirectory(), await freePort()];
+  const directory = newDirectory();
+  const port = await freePort();
   const file = join(directory, 'balancer.conf');
   const hosts = urls.map((url) => new URL(url).host);
   writeFileSync(file, (program === 'nginx' ? nginxSettings : haproxySettings)(port, hosts, more));

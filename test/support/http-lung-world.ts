@@ -130,7 +130,9 @@ export class World {
       if (known === `"${state.root}"`) response.status(304).end();
       else response.json({ success: true, merkle_root: state.root, state_size: 3, padding: state.padding });
     });
-    app.get('/api/lattice/p2p/status', (_request, response) => void response.json(status));
+    app.get('/api/lattice/p2p/status', (_request, response) => {
+      response.json(status);
+    });
     const server = tls === undefined ? createServer(app) : createTlsServer(tls, app);
     const url = (await this.#listen(server, port)).replace('http:', tls === undefined ? 'http:' : 'https:');
     const state: TestServer = {

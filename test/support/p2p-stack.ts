@@ -50,7 +50,10 @@ export async function connectedPair(running: Stack[], clock: Clock = realClock) 
   const [accepted] = listener.getConnections();
   assert(accepted !== undefined, 'The listener has the connection.');
   let reason: string | undefined;
-  accepted.addEventListener('close', ({ error }) => (reason = error?.message));
+  accepted.addEventListener('close', ({ error }) => {
+    reason = error?.message;
+    return reason;
+  });
   return { listener, dialler, dialled, accepted, reason: () => reason };
 }
 

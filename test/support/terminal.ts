@@ -28,7 +28,9 @@ export class Terminal {
   ) {
     this.#commandMsMax = commandMsMax;
     this.#shell = spawn(wrapper, ['bash', '--norc', '-euo', 'pipefail'], options);
-    this.#shell.stdout.on('data', (bytes: Buffer) => (this.#succeeded += bytes.length));
+    this.#shell.stdout.on('data', (bytes: Buffer) => {
+      this.#succeeded += bytes.length;
+    });
     // `#until` reports a shell that has ended.
     this.#shell.stdin.on('error', () => undefined);
     this.#stderr = text(this.#shell.stderr);

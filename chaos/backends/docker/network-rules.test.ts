@@ -80,7 +80,9 @@ function cluster(renewEveryMs?: number) {
 describe('rules whose node ends while they are asked about', () => {
   it('are in force on the others', async () => {
     const { rules, third, fourth } = cluster();
-    third.meanwhile = () => (third.state = 'stopped');
+    third.meanwhile = () => {
+      third.state = 'stopped';
+    };
     await rules.enforce(demand);
     expect(fourth.taken).toHaveLength(1);
     rules.close();
@@ -89,7 +91,9 @@ describe('rules whose node ends while they are asked about', () => {
   it('are read of the others', async () => {
     const { rules, third } = cluster();
     await rules.enforce(demand);
-    third.meanwhile = () => (third.state = 'stopped');
+    third.meanwhile = () => {
+      third.state = 'stopped';
+    };
     expect((await rules.read(demand)).map(({ node }) => node.name)).toEqual(['node2', 'node4']);
     rules.close();
   });
@@ -109,7 +113,9 @@ describe('rules whose node ends while they are asked about', () => {
   it('are gone with it', async () => {
     const { rules, third, fourth } = cluster();
     await rules.enforce(demand);
-    third.meanwhile = () => (third.state = 'stopped');
+    third.meanwhile = () => {
+      third.state = 'stopped';
+    };
     await expect(rules.withdraw(demand)).resolves.toBe(1_000);
     expect(fourth.taken).toHaveLength(2);
     expect(await rules.read(demand)).toEqual([]);
@@ -118,7 +124,9 @@ describe('rules whose node ends while they are asked about', () => {
   it('are asserted anew on the one that comes meanwhile', async () => {
     const { rules, second, third } = cluster();
     await rules.enforce(demand);
-    third.meanwhile = () => (third.state = 'stopped');
+    third.meanwhile = () => {
+      third.state = 'stopped';
+    };
     await rules.reassert('node2', Date.now());
     expect(second.taken).toHaveLength(2);
     rules.close();
@@ -149,7 +157,9 @@ describe('rules whose node ends while they are asked about', () => {
   it('keep their lease on the others', async () => {
     const { rules, second, third, fourth } = cluster(10);
     await rules.enforce(demand);
-    second.meanwhile = () => (third.state = 'stopped');
+    second.meanwhile = () => {
+      third.state = 'stopped';
+    };
     const renewed = await poll(async () => (fourth.taken.length > 2 ? true : null), {
       everyMs: 10,
       budgetMs: 5_000,
@@ -164,7 +174,9 @@ describe('a dial', () => {
   it('goes from the named nodes to all that run, and from none that ends meanwhile', async () => {
     const { rules, nodes, second, third, fourth } = cluster();
     fourth.state = 'stopped';
-    third.meanwhile = () => (third.state = 'stopped');
+    third.meanwhile = () => {
+      third.state = 'stopped';
+    };
     await rules.dial(['node2', 'node3', 'node4']);
     expect(second.asked).toEqual(['10.0.0.1:9000', '10.0.0.1:8000', '10.0.0.3:9000', '10.0.0.3:8000']);
     expect([nodes[0]?.asked, fourth.asked]).toEqual([[], []]);

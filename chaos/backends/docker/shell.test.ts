@@ -30,7 +30,8 @@ needs(POSIX_SHELL).describe('a shell that stays open', () => {
       opened.push(one);
       return one.shell;
     };
-    const [pool, impatient] = [new ShellPool(await open(), open), new AbortController()];
+    const pool = new ShellPool(await open(), open);
+    const impatient = new AbortController();
     const numbers = Array.from({ length: 5 * SHELLS_MAX }, (_, i) => i);
     const outputs = numbers.map((i) =>
       pool.run(['printf', String(i)], i % 2 === 0 ? impatient.signal : undefined).then(

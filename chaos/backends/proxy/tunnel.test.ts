@@ -44,7 +44,9 @@ async function until(isMet: () => boolean): Promise<void> {
   expect(await poll(async () => isMet() || null, { everyMs: 5, budgetMs: 20_000 })).toBe(true);
 }
 
-const echo = (socket: net.Socket): void => void socket.pipe(socket);
+const echo = (socket: net.Socket): void => {
+  socket.pipe(socket);
+};
 
 it('carries many connections at once through one server, with their half-closes', async () => {
   const connect = await forwardTo(echo);

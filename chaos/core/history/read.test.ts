@@ -47,7 +47,8 @@ describe('a history', () => {
     const processes: unknown[] = [];
     history.listen(({ type, process }) => type === 'invoke' && processes.push(process));
     const invoke = (time: number) => history.invoke({ f: 'a.call', value: null }, time);
-    const [first, second] = [invoke(0), invoke(0)];
+    const first = invoke(0);
+    const second = invoke(0);
     first.complete('info');
     second.complete('fail');
     for (const time of [0, 1e8, 1e8]) invoke(time);

@@ -23,6 +23,10 @@ describe('a schedule in a file', () => {
       { ...schedule, nodes: [] },
     ])
       expect(Schedule.safeParse(spoiled).success).toBe(false);
-    fc.assert(fc.property(fc.jsonValue(), (value) => void Schedule.safeParse(value)));
+    fc.assert(
+      fc.property(fc.jsonValue(), (value) => {
+        Schedule.safeParse(value);
+      }),
+    );
   });
 });

@@ -16,11 +16,14 @@ const shop = Lab.target(path.join(SHOP, 'target.yml'))
 describe('in a shared project', () => {
   let logs = '';
   let last: Lab;
-  afterEach(async () => void (logs = await last.node('db').logs()));
+  afterEach(async () => {
+    logs = await last.node('db').logs();
+  });
   afterAll(() => shop.close());
 
   it('a link spares the other clients, takes a predicate, and shows the server who dials', async () => {
-    const lab = (last = await shop.start());
+    const lab = await shop.start();
+    last = lab;
     const sql = async (query: string) =>
       (await lab.node('db').exec(['psql', '-U', 'shop', '-Atc', query, 'postgres'])).output;
     const own = (await lab.node('api').exec(['hostname', '-i'])).output.trim();
@@ -34,7 +37,8 @@ describe('in a shared project', () => {
 
   it("the user's afterEach has had the lab, and a status comes in place of the API's answer", async () => {
     expect(logs).toContain('ready to accept connections');
-    const lab = (last = await shop.start());
+    const lab = await shop.start();
+    last = lab;
     const { host, port } = await lab.node('proxy').endpoint();
     await lab.link('proxy', 'api').status(418, { http: 'GET /health', first: 2 });
     const statuses: number[] = [];
@@ -44,7 +48,8 @@ describe('in a shared project', () => {
   });
 
   it('the proxy is there again after a restart of either end, and a cut still holds in front of it', async () => {
-    const lab = (last = await shop.claims({ recovery: '30s' }).start());
+    const lab = await shop.claims({ recovery: '30s' }).start();
+    last = lab;
     const slow = { link: 'db', from: 'api', latency: '20ms', for: '1s' } as const;
     await lab.run([{ kill: 'db', for: '1s' }, { 'restart-elsewhere': 'api', for: '1s' }, slow]);
     await lab.run([
@@ -55,7 +60,8 @@ describe('in a shared project', () => {
   });
 
   it('a clock jumps, and hogs run', async () => {
-    const lab = (last = await shop.start());
+    const lab = await shop.start();
+    last = lab;
     await lab.run([
       { clock: 'api', jumpMs: 60_000, driftPpm: 0, for: '4s' },
       { 'cpu-hog': 'api', hogs: 1, for: '3s' },
@@ -64,7 +70,8 @@ describe('in a shared project', () => {
   });
 
   it('a fault that hits no request is not proven', async () => {
-    const lab = (last = await shop.start());
+    const lab = await shop.start();
+    last = lab;
     await expect((await lab.link('api', 'db').loseResponse({ match: 'drop table' })).heal()).rejects.toThrow(
       /0 times.*drop table.*requests began with .*insert/s,
     );

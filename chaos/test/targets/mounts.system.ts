@@ -49,7 +49,8 @@ it('refuses mounts that together exceed the limit', async () => {
 });
 
 it('stops copying when it is interrupted', async () => {
-  const [interrupt, lines] = [new AbortController(), [] as string[]];
+  const interrupt = new AbortController();
+  const lines = [] as string[];
   const progress = (line: string): void => {
     lines.push(line);
     if (line.startsWith('copying')) interrupt.abort();

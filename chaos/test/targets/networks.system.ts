@@ -15,7 +15,8 @@ it('cuts and loses the datagrams of a project that has only UDP ports, and refus
   })
     .resultsIn(newDirectory())
     .start();
-  const [a, b] = [lab.node('a'), lab.node('b')];
+  const a = lab.node('a');
+  const b = lab.node('b');
 
   await (await lab.partition(a, { port: 'gossip', direction: 'in' })).heal();
   expect(await a.logs()).toContain('missed');

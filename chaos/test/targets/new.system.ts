@@ -29,9 +29,13 @@ it('drafts what it sees, and the draft passes', async () => {
 });
 
 it('leaves nothing when it is interrupted', async () => {
-  const [interruption, engine] = [new AbortController(), await connectEngine()];
-  const progress = (line: string): void =>
-    void (line.startsWith('asking') && interruption.abort(new Error('stop')));
+  const interruption = new AbortController();
+  const engine = await connectEngine();
+  const progress = (line: string): void => {
+    if (line.startsWith('asking')) {
+      interruption.abort(new Error('stop'));
+    }
+  };
   await expect(scaffold([OFFICE], newDirectory(), { signal: interruption.signal, progress })).rejects.toThrow(
     'stop',
   );

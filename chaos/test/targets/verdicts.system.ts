@@ -19,7 +19,8 @@ const KEYS = {
   write: { http: 'PUT /set/{{key}}/{{value}}' },
 };
 const FRONT = { compose: 'front.yml' };
-const [WEB, STORE] = [{ ports: { http: 8080 } }, { ports: { store: 8080 } }];
+const WEB = { ports: { http: 8080 } };
+const STORE = { ports: { store: 8080 } };
 const HOME = { http: 'GET /home' };
 const NO_RECOVERY = ['fail', 'recovery', 'limits'] as const;
 

@@ -39,7 +39,9 @@ it('passes nothing if no money has moved', () => {
 });
 
 it('agrees with trying every order', () => {
-  const [at, took, count] = [fc.nat(10), fc.nat(6), fc.nat(2)];
+  const at = fc.nat(10);
+  const took = fc.nat(6);
+  const count = fc.nat(2);
   const outcome = fc.constantFrom<Outcome>('ok', 'ok', 'info', 'fail');
   const transfers = fc
     .tuple(fc.constantFrom('a', 'b'), at, took, outcome)
@@ -61,7 +63,8 @@ it('decides 10,000 operations, of which 500 transfers have no answer, with few s
   const random = seeded(3);
   const held = { a: 0, b: 0 };
   const history = Array.from({ length: 10_000 }, (_, at) => {
-    const [from, to] = [at - 5 * random(), at + 5 * random()];
+    const from = at - 5 * random();
+    const to = at + 5 * random();
     if (random() < 0.5) return read(held.a, held.b, from, to);
     const [key, outcome] = [random() < 0.5 ? 'a' : 'b', random() < 0.1 ? 'info' : 'ok'] as const;
     if (outcome === 'ok' || random() < 0.5) held[key] += 1;

@@ -63,14 +63,13 @@ function storeOf(values: Map<string, string>, manner: Manner): http.Server {
     if (!isOdd || manner !== 'acknowledges and forgets') values.set(url, await body);
     return isOdd && manner === 'stores and hangs up' ? response.destroy() : response.end();
   };
-  return http.createServer(
-    (request, response) =>
-      void answer(
-        request,
-        text(request).catch(() => ''),
-        response,
-      ),
-  );
+  return http.createServer((request, response) => {
+    void answer(
+      request,
+      text(request).catch(() => ''),
+      response,
+    );
+  });
 }
 
 /** Running clients, and the history that they write. */
@@ -127,7 +126,8 @@ describe('two nodes, of which one', () => {
 describe('a single node', () => {
   /** A store whose requests take a moment, with one defect. */
   function storeWith(defect: string): Adapter {
-    const [values, first] = [new Map<string, string>(), new Map<string, string>()];
+    const values = new Map<string, string>();
+    const first = new Map<string, string>();
     const set = (key: string, value: string): boolean => {
       if (!first.has(key)) first.set(key, value);
       return values.set(key, value).has(key);
@@ -160,7 +160,8 @@ describe('a single node', () => {
     ['undoes updates', 'no-lost-writes', 'fail'],
     ['lists destroyed values', 'no-lost-writes', 'fail'],
   ])('that %s gets for %s: %s', async (defect, checker, verdict) => {
-    const [store, node] = [storeWith(defect), { name: 'a', isUp: true } as Server];
+    const store = storeWith(defect);
+    const node = { name: 'a', isUp: true } as Server;
     const { clients, lines } = started(store, [node], 0.5);
     await poll(async () => (lines.length > 1_600 ? true : null), { everyMs: 20, budgetMs: 25_000 });
     await clients.stop();
@@ -172,7 +173,8 @@ describe('a single node', () => {
 describe('a node that forgets everything when it is killed', () => {
   it('is caught by each claim about reads, whichever request comes first', async () => {
     const verdicts = Array.from({ length: 30 }, async (_, seed) => {
-      const [values, node] = [new Map<string, string>(), { name: 'a', isUp: true } as Server];
+      const values = new Map<string, string>();
+      const node = { name: 'a', isUp: true } as Server;
       const store: Adapter = {
         read: ({ key }) => tick(values.get(key) ?? null),
         write: ({ key }, value) => tick(values.set(key, value).has(key)),

@@ -241,7 +241,8 @@ it('passes no claim when nothing was seen', () => {
 describe('a run is inconclusive', () => {
   const swap = (from: string, at: number, more = {}): Operation =>
     operation('cas', 'r', `w${at}`, at, { from, ...more });
-  const [taken, refused] = [swap('v12', 1_260), swap('v1', 1_360, { outcome: 'fail' })];
+  const taken = swap('v12', 1_260);
+  const refused = swap('v1', 1_360, { outcome: 'fail' });
   const NEVER = { linearizable: 'unknown', recovery: 'unknown' };
 
   it.each([

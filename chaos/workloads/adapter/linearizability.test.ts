@@ -15,10 +15,15 @@ function historyOf(...lines: readonly string[]): readonly RegisterOperation[] {
       from: expected,
       invokedAt: Number(from),
       endedAt: Number(to),
-      outcome: end === '?' ? 'info' : end === undefined ? 'ok' : 'fail',
+      outcome: toOutcome(end),
       isMismatch: end === '≠',
     };
   });
+}
+
+function toOutcome(end: string | undefined): 'ok' | 'fail' | 'info' {
+  if (end === undefined) return 'ok';
+  return end === '?' ? 'info' : 'fail';
 }
 
 describe('histories with known verdicts', () => {
@@ -90,7 +95,8 @@ describe('10,000 operations of ten clients, some unanswered', () => {
 
   itInFull('are impossible with one stale read near their end', () => {
     const reads = history.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
-    const [early, late] = [reads[100], reads.at(-100)];
+    const early = reads[100];
+    const late = reads.at(-100);
     const stale = history.map((one) => (one === late ? { ...one, value: early?.value ?? null } : one));
     expect(decide(stale)).toMatchObject({ is: 'impossible', stuck: { invokedAt: late?.invokedAt } });
   });
@@ -120,7 +126,8 @@ function honestHistory(count: number, clients: number): readonly RegisterOperati
   const freeAt = Array.from({ length: clients }, () => 0);
   const timed = Array.from({ length: count }, (_, i) => {
     const invokedAt = (freeAt[i % clients] ?? 0) + random();
-    const endedAt = (freeAt[i % clients] = invokedAt + 10 * random());
+    const endedAt = invokedAt + 10 * random();
+    freeAt[i % clients] = endedAt;
     return { invokedAt, endedAt, at: invokedAt + random() * (endedAt - invokedAt) };
   });
   let held: string | null = null;

@@ -35,8 +35,14 @@ function shopWith(bug: string) {
   };
   const orders: Workload = { every: 10, submit, list: () => [...shop.orders, 'older'] };
   const outage = {
-    inject: () => (shop.isAway = true),
-    heal: () => (shop.isAway = false),
+    inject: () => {
+      shop.isAway = true;
+      return shop.isAway;
+    },
+    heal: () => {
+      shop.isAway = false;
+      return shop.isAway;
+    },
     isActive: () => shop.isAway,
   };
   return { shop, orders, outage, all: { workloads: { orders }, faults: { outage } } };
@@ -68,10 +74,11 @@ describe('the claims about items', () => {
   it('wait for an item that is processed late', async () => {
     const { shop, orders, outage } = shopWith('drops the job');
     let looks = 0;
-    const list = (): Item[] =>
-      shop.orders.some(isWaiting) && (looks += 1) > 2
-        ? shop.orders.map((one) => (one as { id: string }).id)
-        : shop.orders;
+    const list = (): Item[] => {
+      if (!shop.orders.some(isWaiting)) return shop.orders;
+      looks += 1;
+      return looks > 2 ? shop.orders.map((one) => (one as { id: string }).id) : shop.orders;
+    };
     const claims = { 'all-processed': '1m' };
     expect(
       await played({ workloads: { orders: { ...orders, list } }, faults: { outage } }, claims),
@@ -147,7 +154,8 @@ describe('the claims about calls', () => {
 
 describe('a workload', () => {
   it('has as many calls open as it has clients, and no more', async () => {
-    let [open, most] = [0, 0];
+    let open = 0;
+    let most = 0;
     const work = async (): Promise<void> => {
       most = Math.max(most, (open += 1));
       await delay(20);
@@ -215,8 +223,10 @@ describe('a check', () => {
     const { shop, all } = shopWith('');
     let tries = 0;
     const checks: Extensions['checks'] = {
-      stock: ({ calls }) =>
-        (tries += 1) > 1 && calls.filter(({ outcome }) => outcome === 'ok').length === shop.orders.length,
+      stock: ({ calls }) => {
+        tries += 1;
+        return tries > 1 && calls.filter(({ outcome }) => outcome === 'ok').length === shop.orders.length;
+      },
     };
     const { verdict, checks: results } = await played({ ...all, checks });
     expect([verdict, results.find(({ checker }) => checker === 'stock')?.detail]).toEqual([

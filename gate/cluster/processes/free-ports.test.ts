@@ -6,7 +6,9 @@ import { freePorts } from './free-ports.ts';
 const { jest } = import.meta;
 
 // Every search starts at the same port.
-beforeEach(() => void jest.spyOn(Math, 'random').mockReturnValue(0));
+beforeEach(() => {
+  jest.spyOn(Math, 'random').mockReturnValue(0);
+});
 afterEach(() => jest.restoreAllMocks());
 
 it('returns no port twice, although nobody listens on it yet', async () => {

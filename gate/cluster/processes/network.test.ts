@@ -39,7 +39,9 @@ class Line {
     this.dialled.push(socket);
     socket.on('error', () => undefined);
     let text = '';
-    socket.setEncoding('utf8').on('data', (chunk: string) => (text += chunk));
+    socket.setEncoding('utf8').on('data', (chunk: string) => {
+      text += chunk;
+    });
     await once(socket, 'connect');
     return { socket, heard: () => text };
   }
@@ -91,7 +93,8 @@ describe('a proxy', () => {
 
   it('never connects a dial that was abandoned during the cut, but one that still waits', async () => {
     line.proxy.impose(CUT);
-    const [mute, talking] = [await line.dial(), await line.dial()];
+    const mute = await line.dial();
+    const talking = await line.dial();
     mute.socket.destroy();
     talking.socket.write('old', () => talking.socket.destroy());
     await once(talking.socket, 'close');

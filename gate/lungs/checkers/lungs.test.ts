@@ -13,7 +13,9 @@ import { LAB_EVENTS, FAULT_EVENT } from '../../../chaos/core/history/events.ts';
 import { OBSERVED } from '../../observations.ts';
 
 const NODES = ['a', 'b', 'c'];
-const [CUT_AT, HEALED_AT, END] = [1_000, 21_000, 60_000];
+const CUT_AT = 1_000;
+const HEALED_AT = 21_000;
+const END = 60_000;
 const P2P_CUT = cut('p2p');
 
 describe('mode-honesty', () => {

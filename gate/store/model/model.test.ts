@@ -17,52 +17,89 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   [
     'no-lost-writes',
     'a node lacks a write in the end',
-    (s) => (s.finish(END, { k: ['1'] }, ['a']), s.finish(END, {}, ['b'])),
+    (s) => {
+      s.finish(END, { k: ['1'] }, ['a']);
+      return s.finish(END, {}, ['b']);
+    },
   ],
-  ['no-lost-writes', 'an overwrite is gone', (s) => (s.write('a', 100, 'k', 2), s.finish(END, { k: ['1'] }))],
+  [
+    'no-lost-writes',
+    'an overwrite is gone',
+    (s) => {
+      s.write('a', 100, 'k', 2);
+      return s.finish(END, { k: ['1'] });
+    },
+  ],
   [
     'no-lost-writes',
     'a write is gone after a restart, and comes back later',
-    (s) => (hit(s, 'power-loss', 'a'), s.read('a', 3_000, 'k', []), s.finish(END, { k: ['1'] })),
+    (s) => {
+      hit(s, 'power-loss', 'a');
+      s.read('a', 3_000, 'k', []);
+      return s.finish(END, { k: ['1'] });
+    },
   ],
   [
     'no-lost-writes',
     'an unacknowledged write was shown, and is gone',
-    (s) => (
-      s.write('a', 100, 'x', 2, {}, UNKNOWN),
-      s.read('b', 200, 'x', ['2']),
-      s.finish(END, { k: ['1'] })
-    ),
+    (s) => {
+      s.write('a', 100, 'x', 2, {}, UNKNOWN);
+      s.read('b', 200, 'x', ['2']);
+      return s.finish(END, { k: ['1'] });
+    },
   ],
   [
     'no-lost-writes',
     'a write is gone with one disk, although another node had it',
-    (s) => (s.seen('b', 100, 'k'), hit(s, 'wipe', 'a'), s.finish(END, {})),
+    (s) => {
+      s.seen('b', 100, 'k');
+      hit(s, 'wipe', 'a');
+      return s.finish(END, {});
+    },
   ],
   [
     'no-lost-writes',
     'a write is gone that the restored copy had',
-    (s) => (hit(s, 'backup', 'a'), hit(s, 'restore', 'a', 3_000), s.finish(END, {})),
+    (s) => {
+      hit(s, 'backup', 'a');
+      hit(s, 'restore', 'a', 3_000);
+      return s.finish(END, {});
+    },
   ],
   [
     'no-lost-writes',
     'a write is gone with a disk, although the cluster had recovered since',
-    (s) => (recover(s, 500), hit(s, 'wipe', 'a'), s.finish(END, {})),
+    (s) => {
+      recover(s, 500);
+      hit(s, 'wipe', 'a');
+      return s.finish(END, {});
+    },
   ],
   [
     'no-lost-writes',
     'a write is gone after all nodes have lost their disks in turn',
-    (s) => (s.seen('b', 100, 'k'), wipeInTurn(s), s.finish(END, {})),
+    (s) => {
+      s.seen('b', 100, 'k');
+      wipeInTurn(s);
+      return s.finish(END, {});
+    },
   ],
   [
     'write-acks',
     'w=all waits for too few members long after a wipe',
-    (s) => (wipeInTurn(s), s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })),
+    (s) => {
+      wipeInTurn(s);
+      return s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
+    },
   ],
   [
     'write-acks',
     'a node lacks a write with w=all long after a wipe',
-    (s) => (wipeInTurn(s), s.write('a', 20_000, 'x', 2, { w: 'all' }), s.read('b', 20_100, 'x', [])),
+    (s) => {
+      wipeInTurn(s);
+      s.write('a', 20_000, 'x', 2, { w: 'all' });
+      return s.read('b', 20_100, 'x', []);
+    },
   ],
   [
     'write-acks',
@@ -72,74 +109,108 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   [
     'conditions',
     'two swaps of one version succeed long after a wipe',
-    (s) => (
-      wipeInTurn(s),
-      s.write('a', 20_000, 'x', 2),
-      [3, 4].forEach((value) => s.write('a', 20_100, 'x', value, { expects: '2' }))
-    ),
+    (s) => {
+      wipeInTurn(s);
+      s.write('a', 20_000, 'x', 2);
+      return [3, 4].forEach((value) => s.write('a', 20_100, 'x', value, { expects: '2' }));
+    },
   ],
   [
     'conditions',
     'the present version of a key with a past is refused',
-    (s) => (s.write('a', 100, 'k', 2), s.write('a', 200, 'k', 3, { expects: '2' }, refusal(412))),
+    (s) => {
+      s.write('a', 100, 'k', 2);
+      return s.write('a', 200, 'k', 3, { expects: '2' }, refusal(412));
+    },
   ],
   [
     'deletes',
     'a deleted key is deleted again',
-    (s) => (s.write('a', 100, 'k', null), s.write('a', 200, 'k', null)),
+    (s) => {
+      s.write('a', 100, 'k', null);
+      return s.write('a', 200, 'k', null);
+    },
   ],
-  ['deletes', 'a delete by prefix leaves a value', (s) => (deletePrefix(s), s.read('a', 4_000, 'k', ['1']))],
+  [
+    'deletes',
+    'a delete by prefix leaves a value',
+    (s) => {
+      deletePrefix(s);
+      return s.read('a', 4_000, 'k', ['1']);
+    },
+  ],
   [
     'expiry',
     'a value expires long before its time, after a small jump of a clock',
-    (s) => (s.write('a', 100, 'k', 2, { ttlMs: 60_000 }), jump(s), s.read('a', 5_000, 'k', [])),
+    (s) => {
+      s.write('a', 100, 'k', 2, { ttlMs: 60_000 });
+      jump(s);
+      return s.read('a', 5_000, 'k', []);
+    },
   ],
   [
     'expiry',
     'a value outlives its time between faults',
-    (s) => (
-      s.write('a', 100, 'k', 2, { ttlMs: 100 }),
-      [5_000, 10_000, 15_000].forEach((at) => hit(s, 'kill', 'b', at)),
-      s.read('a', 14_000, 'k', ['2'])
-    ),
+    (s) => {
+      s.write('a', 100, 'k', 2, { ttlMs: 100 });
+      [5_000, 10_000, 15_000].forEach((at) => hit(s, 'kill', 'b', at));
+      return s.read('a', 14_000, 'k', ['2']);
+    },
   ],
   [
     'expiry',
     'a value is shown without its time of expiry',
-    (s) => (
-      s.write('a', 100, 'k', 2, { ttlMs: 1_000 }),
-      s.call(
+    (s) => {
+      s.write('a', 100, 'k', 2, { ttlMs: 1_000 });
+      return s.call(
         'a',
         200,
         { f: 'read', key: 'k' },
         { type: 'ok', found: { values: ['2'], conflict: false, expires: false } },
-      )
-    ),
+      );
+    },
   ],
   [
     'write-acks',
     'w=majority is lost with one disk',
-    (s) => (s.write('a', 100, 'x', 2, { w: 'majority' }), hit(s, 'wipe', 'a'), s.finish(END, {})),
+    (s) => {
+      s.write('a', 100, 'x', 2, { w: 'majority' });
+      hit(s, 'wipe', 'a');
+      return s.finish(END, {});
+    },
   ],
   [
     'write-acks',
     'a node that is cut off acknowledges w=majority',
-    (s) => (cutOff(s), s.write('a', 1_500, 'x', 2, { w: 'majority' })),
+    (s) => {
+      cutOff(s);
+      return s.write('a', 1_500, 'x', 2, { w: 'majority' });
+    },
   ],
   [
     'write-acks',
     'w=all is acknowledged while a node is down',
-    (s) => (hit(s, 'kill', 'b'), s.write('a', 1_500, 'x', 2, { w: 'all' })),
+    (s) => {
+      hit(s, 'kill', 'b');
+      return s.write('a', 1_500, 'x', 2, { w: 'all' });
+    },
   ],
   [
     'write-acks',
     'w=all does not wait for a member that was just stopped',
-    (s) => (stopped(s, 40_000), s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })),
+    (s) => {
+      stopped(s, 40_000);
+      return s.write('a', 20_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
+    },
   ],
   [
     'write-acks',
     'with small limits, a node that is cut off accepts w=majority',
-    (s) => (small(s, 60_000), cutOff(s), s.write('a', 1_500, 'x', 2, { w: 'majority' })),
+    (s) => {
+      small(s, 60_000);
+      cutOff(s);
+      return s.write('a', 1_500, 'x', 2, { w: 'majority' });
+    },
   ],
   [
     'write-acks',
@@ -149,56 +220,76 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   [
     'write-acks',
     'a node lacks a write with w=all',
-    (s) => (s.write('a', 100, 'x', 2, { w: 'all' }), s.read('b', 200, 'x', [])),
+    (s) => {
+      s.write('a', 100, 'x', 2, { w: 'all' });
+      return s.read('b', 200, 'x', []);
+    },
   ],
   ['monotonic-reads', 'a node does not show its own write', (s) => s.read('a', 100, 'k', [])],
   [
     'monotonic-reads',
     'a node goes back to an older value',
-    (s) => (s.write('a', 100, 'k', 2), s.read('b', 200, 'k', ['2']), s.read('b', 300, 'k', ['1'])),
+    (s) => {
+      s.write('a', 100, 'k', 2);
+      s.read('b', 200, 'k', ['2']);
+      return s.read('b', 300, 'k', ['1']);
+    },
   ],
   [
     'deletes',
     'a deleted value is there in the end',
-    (s) => (s.write('a', 100, 'k', null), s.finish(END, { k: ['1'] })),
+    (s) => {
+      s.write('a', 100, 'k', null);
+      return s.finish(END, { k: ['1'] });
+    },
   ],
   [
     'deletes',
     'a deleted value comes back for a while',
-    (s) => (
-      s.read('b', 50, 'k', ['1']),
-      s.write('a', 100, 'k', null),
-      s.read('b', 200, 'k', []),
-      s.read('b', 300, 'k', ['1'])
-    ),
+    (s) => {
+      s.read('b', 50, 'k', ['1']);
+      s.write('a', 100, 'k', null);
+      s.read('b', 200, 'k', []);
+      return s.read('b', 300, 'k', ['1']);
+    },
   ],
   ['deletes', 'a delete does not find a value', (s) => s.write('a', 100, 'k', null, {}, refusal(404))],
-  ['conflicts-surfaced', 'one side of a partition wins alone', (s) => (race(s), s.finish(END, { k: ['3'] }))],
+  [
+    'conflicts-surfaced',
+    'one side of a partition wins alone',
+    (s) => {
+      race(s);
+      return s.finish(END, { k: ['3'] });
+    },
+  ],
   [
     'conflicts-surfaced',
     'one of two writes that found no value is gone',
-    (s) => (
-      ['a', 'b'].forEach((node) => s.write(node, 0, 'x', node, { expects: null })),
-      s.finish(END, { k: ['1'], x: ['a'] })
-    ),
+    (s) => {
+      ['a', 'b'].forEach((node) => s.write(node, 0, 'x', node, { expects: null }));
+      return s.finish(END, { k: ['1'], x: ['a'] });
+    },
   ],
   [
     'conflicts-surfaced',
     'siblings are no conflict',
-    (s) => (
-      race(s),
-      s.call(
+    (s) => {
+      race(s);
+      return s.call(
         'a',
         3_000,
         { f: 'read', key: 'k' },
         { type: 'ok', found: { values: ['3', '2'], conflict: false } },
-      )
-    ),
+      );
+    },
   ],
   [
     'conflicts-surfaced',
     'a replaced value stays as a sibling',
-    (s) => (s.write('a', 100, 'k', 2), s.read('b', 200, 'k', ['2', '1'])),
+    (s) => {
+      s.write('a', 100, 'k', 2);
+      return s.read('b', 200, 'k', ['2', '1']);
+    },
   ],
   [
     'conflicts-surfaced',
@@ -215,22 +306,34 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   [
     'no-invented-values',
     'a refused write',
-    (s) => (s.write('a', 100, 'k', 2, {}, refusal(503)), s.read('a', 200, 'k', ['2'])),
+    (s) => {
+      s.write('a', 100, 'k', 2, {}, refusal(503));
+      return s.read('a', 200, 'k', ['2']);
+    },
   ],
   [
     'expiry',
     'a value expires early',
-    (s) => (s.write('a', 100, 'k', 2, { ttlMs: 1_000 }), s.read('a', 900, 'k', [])),
+    (s) => {
+      s.write('a', 100, 'k', 2, { ttlMs: 1_000 });
+      return s.read('a', 900, 'k', []);
+    },
   ],
   [
     'expiry',
     'a value never expires',
-    (s) => (s.write('a', 100, 'k', 2, { ttlMs: 1_000 }), s.finish(END, { k: ['2'] })),
+    (s) => {
+      s.write('a', 100, 'k', 2, { ttlMs: 1_000 });
+      return s.finish(END, { k: ['2'] });
+    },
   ],
   [
     'conditions',
     'a stale version is accepted',
-    (s) => (s.write('a', 100, 'k', 2), s.write('a', 200, 'k', 3, { expects: '1' })),
+    (s) => {
+      s.write('a', 100, 'k', 2);
+      return s.write('a', 200, 'k', 3, { expects: '1' });
+    },
   ],
   [
     'conditions',
@@ -243,20 +346,40 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
     (s) => s.write('a', 100, 'k', 2, { expects: '1' }, refusal(412)),
   ],
   ['conditions', 'a key with a value is created', (s) => s.write('a', 100, 'k', 2, { expects: null })],
-  ['batches', 'a page has half a batch', (s) => (batch(s), list(s, 100, ['x', 'y'], { x: '2' }))],
+  [
+    'batches',
+    'a page has half a batch',
+    (s) => {
+      batch(s);
+      return list(s, 100, ['x', 'y'], { x: '2' });
+    },
+  ],
   [
     'batches',
     'half of an unacknowledged batch stays',
-    (s) => (batch(s, UNKNOWN), s.finish(END, { k: ['1'], x: ['2'] })),
+    (s) => {
+      batch(s, UNKNOWN);
+      return s.finish(END, { k: ['1'], x: ['2'] });
+    },
   ],
   [
     'batches',
     'a part of a refused batch is written',
-    (s) => (batch(s, refusal(404)), s.read('a', 200, 'x', ['2'])),
+    (s) => {
+      batch(s, refusal(404));
+      return s.read('a', 200, 'x', ['2']);
+    },
   ],
   ['listing', 'a listing skips a key', (s) => list(s, 100, ['k'], {})],
   ['listing', 'a listing leaves its range', (s) => list(s, 100, ['x'], { k: '1' })],
-  ['listing', 'a listing is out of order', (s) => (batch(s), list(s, 200, ['x', 'y'], { y: '3', x: '2' }))],
+  [
+    'listing',
+    'a listing is out of order',
+    (s) => {
+      batch(s);
+      return list(s, 200, ['x', 'y'], { y: '3', x: '2' });
+    },
+  ],
   [
     'watch',
     'a watch drops an event',
@@ -290,24 +413,24 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
   [
     'watch',
     'the copy of a watch is old after a restart of its node',
-    (s) => (
-      s.write('a', 100, 'k', 2),
-      hit(s, 'kill', 'a'),
-      s.call(
+    (s) => {
+      s.write('a', 100, 'k', 2);
+      hit(s, 'kill', 'a');
+      return s.call(
         'a',
         3_000,
         { f: 'watch', keys: ['k'], openedAt: 500 },
         { type: 'ok', events: [['k', '1']], liveAt: 2_900 },
-      )
-    ),
+      );
+    },
   ],
   [
     'watch',
     'a watch stays silent after the final reads',
-    (s) => (
-      s.finish(END, { k: ['1'] }),
-      s.call('a', END + 1, { f: 'watch', keys: [], openedAt: END }, refusal(0))
-    ),
+    (s) => {
+      s.finish(END, { k: ['1'] });
+      return s.call('a', END + 1, { f: 'watch', keys: [], openedAt: END }, refusal(0));
+    },
   ],
   [
     'watch',
@@ -317,136 +440,191 @@ const WRONG: readonly (readonly [checker: string, what: string, Tell])[] = [
 ];
 
 const RIGHT: readonly (readonly [what: string, Tell])[] = [
-  ['another node shows a write late', (s) => (s.read('b', 5_000, 'k', []), s.finish(END, { k: ['1'] }))],
+  [
+    'another node shows a write late',
+    (s) => {
+      s.read('b', 5_000, 'k', []);
+      return s.finish(END, { k: ['1'] });
+    },
+  ],
   [
     'a write with an unknown outcome is nowhere',
-    (s) => (s.write('a', 100, 'k', 2, {}, UNKNOWN), s.finish(END, { k: ['1'] })),
+    (s) => {
+      s.write('a', 100, 'k', 2, {}, UNKNOWN);
+      return s.finish(END, { k: ['1'] });
+    },
   ],
   [
     'it takes effect much later',
-    (s) => (
-      s.write('a', 100, 'k', 2, {}, UNKNOWN),
-      s.read('a', 9_000, 'k', ['1']),
-      s.finish(END, { k: ['2'] })
-    ),
+    (s) => {
+      s.write('a', 100, 'k', 2, {}, UNKNOWN);
+      s.read('a', 9_000, 'k', ['1']);
+      return s.finish(END, { k: ['2'] });
+    },
   ],
   [
     'a second try brings a replaced value back',
-    (s) => (
-      s.write('a', 100, 'k', 2, {}, RETRIED),
-      s.read('b', 200, 'k', ['2']),
-      s.write('b', 300, 'k', 3),
-      s.finish(END, { k: ['3', '2'] })
-    ),
+    (s) => {
+      s.write('a', 100, 'k', 2, {}, RETRIED);
+      s.read('b', 200, 'k', ['2']);
+      s.write('b', 300, 'k', 3);
+      return s.finish(END, { k: ['3', '2'] });
+    },
   ],
-  ['a write may have known another one', (s) => (s.write('b', 100, 'k', 2), s.finish(END, { k: ['2'] }))],
-  ['both sides of a partition are kept', (s) => (race(s), s.finish(END, { k: ['3', '2'] }))],
-  ['a write crosses a one-way cut', (s) => (race(s, oneWay(NODES, 'a')), s.finish(END, { k: ['3'] }))],
+  [
+    'a write may have known another one',
+    (s) => {
+      s.write('b', 100, 'k', 2);
+      return s.finish(END, { k: ['2'] });
+    },
+  ],
+  [
+    'both sides of a partition are kept',
+    (s) => {
+      race(s);
+      return s.finish(END, { k: ['3', '2'] });
+    },
+  ],
+  [
+    'a write crosses a one-way cut',
+    (s) => {
+      race(s, oneWay(NODES, 'a'));
+      return s.finish(END, { k: ['3'] });
+    },
+  ],
   [
     'a restart leaves a gap in a cut',
-    (s) => (race(s), hit(s, 'kill', 'a', 1_200), s.finish(END, { k: ['3'] })),
+    (s) => {
+      race(s);
+      hit(s, 'kill', 'a', 1_200);
+      return s.finish(END, { k: ['3'] });
+    },
   ],
   [
     'a concurrent delete hides a value',
-    (s) => (
-      cutOff(s),
-      s.write('a', 1_500, 'k', 2),
-      s.write('b', 1_500, 'k', null),
-      s.read('a', 3_000, 'k', []),
-      s.finish(END, { k: [null, '2'] })
-    ),
+    (s) => {
+      cutOff(s);
+      s.write('a', 1_500, 'k', 2);
+      s.write('b', 1_500, 'k', null);
+      s.read('a', 3_000, 'k', []);
+      return s.finish(END, { k: [null, '2'] });
+    },
   ],
   [
     'a write is lost with the only disk that had it',
-    (s) => (hit(s, 'wipe', 'a'), s.read('a', 3_000, 'k', []), s.finish(END, {})),
+    (s) => {
+      hit(s, 'wipe', 'a');
+      s.read('a', 3_000, 'k', []);
+      return s.finish(END, {});
+    },
   ],
   [
     'a write is lost with its disk before the recovery from the fault that kept it there',
-    (s) => (cutOff(s), hit(s, 'wipe', 'a', 1_200), recover(s, 2_300), s.finish(END, {})),
+    (s) => {
+      cutOff(s);
+      hit(s, 'wipe', 'a', 1_200);
+      recover(s, 2_300);
+      return s.finish(END, {});
+    },
   ],
   [
     'a write is lost with all disks at once',
-    (s) => (
-      recover(s, 500),
-      NODES.forEach((node) => hit(s, 'wipe', node)),
-      recover(s, 2_100),
-      s.finish(END, {})
-    ),
+    (s) => {
+      recover(s, 500);
+      NODES.forEach((node) => hit(s, 'wipe', node));
+      recover(s, 2_100);
+      return s.finish(END, {});
+    },
   ],
   [
     'w=all does not wait for a wiped node before the recovery',
-    (s) => (
-      hit(s, 'wipe', 'b'),
-      s.write('a', 2_200, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 }),
-      recover(s, 2_300)
-    ),
+    (s) => {
+      hit(s, 'wipe', 'b');
+      s.write('a', 2_200, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
+      return recover(s, 2_300);
+    },
   ],
   [
     'a delete by prefix skips a value that a concurrent delete hides',
-    (s) => (
-      cutOff(s),
-      s.write('a', 1_500, 'k', 2),
-      s.write('b', 1_600, 'k', null),
-      deletePrefix(s),
-      s.finish(END, { k: [null, '2'] })
-    ),
+    (s) => {
+      cutOff(s);
+      s.write('a', 1_500, 'k', 2);
+      s.write('b', 1_600, 'k', null);
+      deletePrefix(s);
+      return s.finish(END, { k: [null, '2'] });
+    },
   ],
   [
     'a value expires early by the jump of a clock',
-    (s) => (s.write('a', 100, 'k', 2, { ttlMs: 20_000 }), jump(s), s.read('a', 5_000, 'k', [])),
+    (s) => {
+      s.write('a', 100, 'k', 2, { ttlMs: 20_000 });
+      jump(s);
+      return s.read('a', 5_000, 'k', []);
+    },
   ],
   [
     'a restored node forgets a later delete',
-    (s) => (
-      hit(s, 'backup', 'a'),
-      s.write('a', 2_500, 'k', null),
-      hit(s, 'restore', 'a', 3_000),
-      s.finish(END, { k: ['1'] })
-    ),
+    (s) => {
+      hit(s, 'backup', 'a');
+      s.write('a', 2_500, 'k', null);
+      hit(s, 'restore', 'a', 3_000);
+      return s.finish(END, { k: ['1'] });
+    },
   ],
   [
     'w=majority is lost with two of three disks',
-    (s) => (
-      s.write('a', 100, 'x', 2, { w: 'majority' }),
-      hit(s, 'wipe', 'a'),
-      hit(s, 'wipe', 'b'),
-      s.finish(END, {})
-    ),
+    (s) => {
+      s.write('a', 100, 'x', 2, { w: 'majority' });
+      hit(s, 'wipe', 'a');
+      hit(s, 'wipe', 'b');
+      return s.finish(END, {});
+    },
   ],
   [
     'w=all does not wait for a member that was stopped 30 s ago',
-    (s) => (stopped(s, 40_000), s.write('a', 32_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })),
+    (s) => {
+      stopped(s, 40_000);
+      return s.write('a', 32_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
+    },
   ],
   [
     'with small limits, w=all does not wait for a member that was stopped 2 s ago',
-    (s) => (
-      small(s, 60_000),
-      stopped(s, 40_000),
-      s.write('a', 3_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 })
-    ),
+    (s) => {
+      small(s, 60_000);
+      stopped(s, 40_000);
+      return s.write('a', 3_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
+    },
   ],
   [
     'a node accepts w=majority in a cut that has outlasted the absence time',
-    (s) => (small(s, 400), cutOff(s), s.write('a', 1_500, 'x', 2, { w: 'majority' })),
+    (s) => {
+      small(s, 400);
+      cutOff(s);
+      return s.write('a', 1_500, 'x', 2, { w: 'majority' });
+    },
   ],
   [
     'a value expires on time',
-    (s) => (s.write('a', 100, 'k', 2, { ttlMs: 1_000 }), s.read('a', 1_100, 'k', []), s.finish(END, {})),
+    (s) => {
+      s.write('a', 100, 'k', 2, { ttlMs: 1_000 });
+      s.read('a', 1_100, 'k', []);
+      return s.finish(END, {});
+    },
   ],
   [
     'one of two swaps succeeds',
-    (s) => (
-      s.write('a', 100, 'k', 2, { expects: '1' }, refusal(412)),
-      s.write('a', 101, 'k', 3, { expects: '1' })
-    ),
+    (s) => {
+      s.write('a', 100, 'k', 2, { expects: '1' }, refusal(412));
+      return s.write('a', 101, 'k', 3, { expects: '1' });
+    },
   ],
   [
     'a member lacks a write with w=all from its long absence',
-    (s) => (
-      stopped(s, 40_000),
-      s.write('a', 35_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 }),
-      s.read('b', 40_100, 'x', [])
-    ),
+    (s) => {
+      stopped(s, 40_000);
+      s.write('a', 35_000, 'x', 2, { w: 'all' }, { type: 'ok', acks: 2 });
+      return s.read('b', 40_100, 'x', []);
+    },
   ],
   [
     'a watch has every change',
@@ -477,7 +655,10 @@ describe('the model of the store', () => {
   });
 
   it('dates a lost write by the write, and not by the final read', () => {
-    const [result] = failed((s) => (s.write('a', 700, 'x', 2), s.finish(END, { k: ['1'] }, ['b'])));
+    const [result] = failed((s) => {
+      s.write('a', 700, 'x', 2);
+      return s.finish(END, { k: ['1'] }, ['b']);
+    });
     expect(result?.violations.map(({ at }) => at)).toEqual([700]);
   });
 

@@ -33,11 +33,9 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
     weakness: [],
     async attack(arena) {
       await arena.joinLiar('reorders');
-      const [oldest, middle, newest] = [
-        await untilCommit(arena, 'chain/0'),
-        await untilCommit(arena, 'chain/1'),
-        await untilCommit(arena, 'chain/2'),
-      ];
+      const oldest = await untilCommit(arena, 'chain/0');
+      const middle = await untilCommit(arena, 'chain/1');
+      const newest = await untilCommit(arena, 'chain/2');
       if (oldest.previous !== newest.hash || middle.previous !== newest.hash)
         throw new UnprovenError('never seen: two older commits follow the newest');
       await demandEverywhere(arena, [`${LIARS}chain/0`, `${LIARS}chain/1`, `${LIARS}chain/2`]);
@@ -53,7 +51,8 @@ export const AGAINST_COMMITS: readonly Adversary[] = [
     weakness: [],
     async attack(arena) {
       await arena.joinLiar('withholds');
-      const [confided, last] = [await untilCommit(arena, 'confided'), await untilCommit(arena, 'public')];
+      const confided = await untilCommit(arena, 'confided');
+      const last = await untilCommit(arena, 'public');
       if (last.previous !== confided.hash || /^0+$/.test(confided.previous))
         throw new UnprovenError('never seen: a chain whose first commit is missing');
       await demandEverywhere(arena, [`${LIARS}confided`, `${LIARS}public`]);

@@ -98,7 +98,8 @@ export const AGAINST_MEMBERS: readonly Adversary[] = [
     tries: 'One member leaves and another is destroyed and forgotten. Neither may count afterwards.',
     weakness: [{ point: 'dismiss-members', code: () => '' }],
     async attack(arena) {
-      const [leaving, destroyed] = [await arena.join(), await arena.join()];
+      const leaving = await arena.join();
+      const destroyed = await arena.join();
       await arena.untilCounted(HONEST + 2);
       const { peer_id: id } = await arena.status(destroyed);
       const leave = (): Promise<Answer> => arena.ask(leaving, 'POST', '/api/lattice/members/leave');

@@ -19,7 +19,8 @@ import { Operator } from './operator.ts';
 export async function fight(adversary: Adversary, backend: Backend, build: Build = {}): Promise<void> {
   const operator = adversary.hasOperator === true ? new Operator() : null;
   const env = (await operator?.init()) ?? {};
-  const [runId, prepare] = [newRunId(), { clocks: false, guests: true }];
+  const runId = newRunId();
+  const prepare = { clocks: false, guests: true };
   const cluster = await openCluster(backend, { ...build, runId, nodes: HONEST, env, prepare });
   const arena = new Arena(cluster, operator);
   try {

@@ -20,7 +20,8 @@ const EXAMPLES = examplesOf(LATTICE_FAULTS, { nodes: ['node1', 'node2', 'node3']
 const NEEDS_CONTAINERS =
   /^(loss|latency|link|syscall|dns|crash|clock|disk-full|power-loss|upgrade|freeze: control group)/;
 
-const [engine, runId] = [await connectEngine(), `doctor-${process.pid}`];
+const engine = await connectEngine();
+const runId = `doctor-${process.pid}`;
 await ensureFaultsImage(engine, console.log, undefined);
 const disks = new Disks(engine, runId);
 await disks.create();
@@ -68,7 +69,8 @@ describe.each(['processes', 'containers'] as const)('on %s', (backend) => {
       'a cut comes back after somebody has restarted the container',
       withLab(async (lab) => {
         const [node] = lab.nodes;
-        const [cut, before] = [await lab.partition(node), await node.endpoint()];
+        const cut = await lab.partition(node);
+        const before = await node.endpoint();
         await docker([
           'restart',
           '-t',

@@ -25,12 +25,11 @@ const noKills: Checker = {
   begin: () => {
     const kills: Violation[] = [];
     return {
-      add: (op) =>
-        void (
-          FAULT_EVENT.is(op) &&
-          op.value.spec.kind === 'kill' &&
-          kills.push({ what: 'a kill', at: op.time, node: null })
-        ),
+      add: (op) => {
+        if (FAULT_EVENT.is(op) && op.value.spec.kind === 'kill') {
+          kills.push({ what: 'a kill', at: op.time, node: null });
+        }
+      },
       evaluate: () => createFinding(kills, 'seen'),
     };
   },

@@ -93,7 +93,8 @@ describe('what only has the name of a lab directory', () => {
     const base = mkdtempSync(path.join(os.tmpdir(), 'aethel-lab-mine-'));
     const made = ['notes', 'empty', 'copy', 'link', 'results.tar.gz'].map((name) => `${base}-${name}`);
     const [notes = '', empty = '', copy = '', link = '', archive = ''] = made;
-    const [original, linked] = [makeScratchDirectory('test'), path.join(base, 'linked')];
+    const original = makeScratchDirectory('test');
+    const linked = path.join(base, 'linked');
     try {
       const { pid } = spawnSync(process.execPath, ['--version']);
       for (const directory of [notes, empty, linked]) mkdirSync(directory);

@@ -13,8 +13,12 @@ import type { ProgressOptions } from '../../../chaos/report/progress.ts';
 const { jest } = import.meta;
 const TERMINAL = { isTTY: true, columns: 100 };
 
-beforeEach(() => void jest.useFakeTimers());
-afterEach(() => void jest.useRealTimers());
+beforeEach(() => {
+  jest.useFakeTimers();
+});
+afterEach(() => {
+  jest.useRealTimers();
+});
 
 describe('the lines of a gate', () => {
   it.each([

@@ -41,7 +41,9 @@ process.on('SIGINT', () => {});
 
 try {
   let probes: ReadonlyMap<number, Probe> = new Map();
-  const rewrite = (checkout: string): void => void (probes = addProbes(checkout, hits));
+  const rewrite = (checkout: string): void => {
+    probes = addProbes(checkout, hits);
+  };
   const exitCode = await withCheckout({ rewrite, compose: withHits }, backend, runLab);
   const reached = new Set(readFileSync(hits, 'utf8').match(/\d+/g)?.map(Number));
   const outcomes = [...probes].map(([number, probe]) => ({ ...probe, isReached: reached.has(number) }));

@@ -39,7 +39,8 @@ export function summaryOf(outcomes: readonly Outcome[]): string {
     const reached = all.filter(({ isReached }) => isReached).length;
     return `${reached} of ${all.length} (${Math.floor((100 * reached) / all.length)} %)`;
   };
-  const [functions, cases] = [shareOf('function'), shareOf('sometimes')];
+  const functions = shareOf('function');
+  const cases = shareOf('sometimes');
   return `Functions of a serving node that ran: ${functions}. Rare cases that happened: ${cases}.`;
 }
 

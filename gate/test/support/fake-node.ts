@@ -26,7 +26,9 @@ http
       let heard = '';
       const socket = net.connect({ host: '127.0.0.1', port: Number(dial) });
       socket.setTimeout(300, () => socket.destroy());
-      socket.on('data', (bytes) => (heard += bytes.toString()));
+      socket.on('data', (bytes) => {
+        heard += bytes.toString();
+      });
       socket.on('close', () => response.end(heard));
     } else response.writeHead(404).end();
   })

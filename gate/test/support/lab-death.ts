@@ -43,7 +43,10 @@ export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' 
   const look = async (): Promise<Standing> =>
     (backend === 'containers' ? lookAtContainers : lookAtProcesses)(runId);
   const expectWithin = async (budgetMs: number, wanted: Partial<Standing>): Promise<void> => {
-    const check = async (): Promise<true> => (expect(await look()).toMatchObject(wanted), true);
+    const check = async (): Promise<true> => {
+      expect(await look()).toMatchObject(wanted);
+      return true;
+    };
     if ((await poll(() => check().catch(() => null), { everyMs: 250, budgetMs })) === null) await check();
   };
 
@@ -51,7 +54,8 @@ export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' 
   await lab.freeze('node2');
   // A process handles a signal when it is next scheduled.
   await expectWithin(5_000, { frozen: 1, ruled: backend === 'containers' ? 3 : 0 });
-  const [{ harness }, reapers] = [await look(), reapersOf(runId)];
+  const { harness } = await look();
+  const reapers = reapersOf(runId);
   expect(reapers).toHaveLength(1);
 
   for (const pid of [...(saviour === 'lease' ? reapers : []), Number(harness)]) process.kill(pid, 'SIGKILL');
@@ -66,7 +70,8 @@ export async function expectCleanAfterDeath(backend: Backend, saviour: 'reaper' 
 async function lookAtContainers(runId: string): Promise<Standing> {
   const engine = await connectEngine();
   const found = await listLabelled(engine, runId);
-  let [frozen, ruled] = [0, 0];
+  let frozen = 0;
+  let ruled = 0;
   for (const { id, name } of found.filter(({ kind }) => kind === 'container')) {
     const container = engine.container.getById(id);
     if ((await container.inspect()).State.Paused) frozen += 1;

@@ -30,7 +30,8 @@ export class Story {
   #faults = 0;
 
   call(node: string, at: number, invoke: Invoke, end: End, tookMs = ANSWER_MS): void {
-    const [{ f, ...input }, { type, error, ...output }] = [invoke, end];
+    const { f, ...input } = invoke;
+    const { type, error, ...output } = end;
     const about = { process: (this.#process += 1), f: STORE[f].f, node };
     this.lines.push({ ...about, type: 'invoke', value: input, time: at });
     this.lines.push({ ...about, type, value: output, error, time: at + tookMs });
@@ -68,8 +69,9 @@ export class Story {
 
   fault(spec: FaultSpec, at: number, liftedAt: number, nodes: readonly string[] = []): void {
     const id = this.#faults++;
-    const phase = (phaseOf: InferOp<typeof FAULT_EVENT>['value']['phase'], time: number): void =>
-      void this.lines.push({ ...FAULT_EVENT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time });
+    const phase = (phaseOf: InferOp<typeof FAULT_EVENT>['value']['phase'], time: number): void => {
+      this.lines.push({ ...FAULT_EVENT.op({ id, phase: phaseOf, ...faultFacts(spec, nodes) }), time });
+    };
     phase('begun', at);
     phase('complete', at + 50);
     phase('lifted', liftedAt);

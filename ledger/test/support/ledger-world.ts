@@ -107,8 +107,9 @@ export class World {
   /** From Ana to Bia, under a new id. */
   transfer(at: number, amount: number, secondsLeft = 30): Transfer {
     const deadline = Math.ceil((EPOCH_MS + this.now) / 1_000) + secondsLeft;
+    this.#count += 1;
     return {
-      id: `${this.process(at).name}.${deadline}.${(this.#count += 1)}`,
+      id: `${this.process(at).name}.${deadline}.${this.#count}`,
       from: 'ana',
       to: 'bia',
       amount,
@@ -198,11 +199,9 @@ export class World {
         const chain = this.chains.get(site) ?? [];
         this.chains.set(site, chain);
         const { sequence, hash } = effect.entry;
-        return assert.equal(
-          (chain[sequence - 1] ??= effect.entry).hash,
-          hash,
-          `${site} has two final entries ${sequence}`,
-        );
+        const firstEntry = chain[sequence - 1] ?? effect.entry;
+        chain[sequence - 1] = firstEntry;
+        return assert.equal(firstEntry.hash, hash, `${site} has two final entries ${sequence}`);
       }
       case 'checkpoint': {
         const { state } = effect.snapshot;

@@ -77,8 +77,12 @@ it('refuses stalled uploads when another large write waits for their memory', as
 }, 30_000);
 
 describe('an upload that holds all the memory', () => {
-  beforeEach(() => void jest.useFakeTimers({ doNotFake: ['nextTick'] }));
-  afterEach(() => void jest.useRealTimers());
+  beforeEach(() => {
+    jest.useFakeTimers({ doNotFake: ['nextTick'] });
+  });
+  afterEach(() => {
+    jest.useRealTimers();
+  });
 
   it.each([
     ['may stall while nobody waits', 0, false, 'written'],

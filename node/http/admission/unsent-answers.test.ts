@@ -28,7 +28,8 @@ it('sends any number of large answers to a client that reads', async () => {
 
 async function serve() {
   const served: Socket[] = [];
-  let [open, openMax] = [0, 0];
+  let open = 0;
+  let openMax = 0;
   const server = new HttpServer({ host: '127.0.0.1', port: 0, drainMs: 50 });
   servers.push(server);
   server.serve(
@@ -36,7 +37,11 @@ async function serve() {
       served.push(socket);
       open += 1;
       openMax = Math.max(openMax, open);
-      response.once('close', () => (open -= 1)).end(ANSWER);
+      response
+        .once('close', () => {
+          open -= 1;
+        })
+        .end(ANSWER);
     }),
   );
   const port = await server.listen();

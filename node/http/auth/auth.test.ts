@@ -115,9 +115,8 @@ describe('reads', () => {
     expect((await call(port, 'GET', '/', { headers })).status).toBe(status);
     // What was accepted once must not open the door for the next.
     const next = await call(port, 'GET', '/', { headers: rebound });
-    expect(next.status).toBe(
-      options.hostNames?.includes('*') === true ? 200 : options.closed === true ? 401 : 421,
-    );
+    const refusalStatus = options.closed === true ? 401 : 421;
+    expect(next.status).toBe(options.hostNames?.includes('*') === true ? 200 : refusalStatus);
   });
 });
 

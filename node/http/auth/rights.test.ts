@@ -121,7 +121,9 @@ describe('a reload', () => {
 
   it('ends a long poll without an answer', async () => {
     const { socket, reload, lattice } = await begin(head(`GET ${STATE}?wait=30`));
-    await new Promise((parked) => (lattice.awaitChange = () => new Promise(() => parked(null))));
+    await new Promise((parked) => {
+      lattice.awaitChange = () => new Promise(() => parked(null));
+    });
     reload(null);
     await once(socket.resume(), 'close');
     expect(socket.bytesRead).toBe(0);

@@ -52,21 +52,47 @@ const WRITES: Readonly<Record<number, Way>> = {
   401: { options: { apiToken: 'secret' } },
   422: { given: present, before: { query: '?w=1', headers: ONCE }, more: { headers: ONCE } },
   403: { more: { headers: { Origin: 'https://evil.example' } } },
-  500: { given: (lattice) => (lattice.failure = new TypeError('a bug')) },
-  503: { given: (lattice) => (lattice.outcome = { ok: false, reason: 'members', reachable: 1, need: 2 }) },
+  500: {
+    given: (lattice) => {
+      lattice.failure = new TypeError('a bug');
+    },
+  },
+  503: {
+    given: (lattice) => {
+      lattice.outcome = { ok: false, reason: 'members', reachable: 1, need: 2 };
+    },
+  },
   504: {
     query: '?w=2&timeout_ms=10',
-    given: (lattice) => (lattice.outcome = { ok: false, reason: 'acks', acks: 1, need: 2 }),
+    given: (lattice) => {
+      lattice.outcome = { ok: false, reason: 'acks', acks: 1, need: 2 };
+    },
   },
-  507: { given: (lattice) => (lattice.failure = new StorageFailedError({ code: 'ENOSPC', detail: '' })) },
+  507: {
+    given: (lattice) => {
+      lattice.failure = new StorageFailedError({ code: 'ENOSPC', detail: '' });
+    },
+  },
 };
 const INTERNAL: Readonly<Record<number, Way>> = {
-  500: { given: (lattice) => (lattice.broken = new TypeError('a bug')) },
+  500: {
+    given: (lattice) => {
+      lattice.broken = new TypeError('a bug');
+    },
+  },
 };
 const READS: Readonly<Record<number, Way>> = {
   ...INTERNAL,
-  503: { given: (lattice) => (lattice.broken = new NodeHealingError('healing')) },
-  507: { given: (lattice) => (lattice.broken = new StorageFailedError({ code: 'ENOSPC', detail: '' })) },
+  503: {
+    given: (lattice) => {
+      lattice.broken = new NodeHealingError('healing');
+    },
+  },
+  507: {
+    given: (lattice) => {
+      lattice.broken = new StorageFailedError({ code: 'ENOSPC', detail: '' });
+    },
+  },
 };
 const MISMATCH: Way = { given: present, more: { headers: { 'If-Match': '"other"' } } };
 
@@ -83,7 +109,15 @@ const GUARDED_READS: Readonly<Record<number, Way>> = {
 /** By method and path as documented, then by status. `always` has what holds for every call. */
 const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
   'get /health': { 200: {} },
-  'get /ready': { 200: {}, 503: { given: (lattice) => (lattice.reasons = ['no lung']) }, ...INTERNAL },
+  'get /ready': {
+    200: {},
+    503: {
+      given: (lattice) => {
+        lattice.reasons = ['no lung'];
+      },
+    },
+    ...INTERNAL,
+  },
   'get /api/lattice/p2p/status': { 200: {}, ...GUARDED_READS, ...INTERNAL },
   'get /api/lattice/p2p/identity': { 200: {}, ...GUARDED_READS, ...INTERNAL },
   'get /api/lattice/nodes': { 200: {}, ...GUARDED_READS, ...INTERNAL },
@@ -142,7 +176,12 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     200: { query: '?mode=auto' },
     401: { query: '?mode=auto', options: { apiToken: 'secret' } },
     403: { query: '?mode=auto', more: { headers: { Origin: 'https://evil.example' } } },
-    500: { query: '?mode=auto', given: (lattice) => (lattice.broken = new TypeError('a bug')) },
+    500: {
+      query: '?mode=auto',
+      given: (lattice) => {
+        lattice.broken = new TypeError('a bug');
+      },
+    },
   },
   'post /api/lattice/members': {
     200: { more: { body: certificates } },
@@ -150,13 +189,22 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     403: { more: { body: certificates, headers: { Origin: 'https://evil.example' } } },
     413: { more: { body: BIG } },
     415: { more: { body: certificates, headers: { 'Content-Type': 'text/plain' } } },
-    500: { more: { body: certificates }, given: (lattice) => (lattice.broken = new TypeError('a bug')) },
+    500: {
+      more: { body: certificates },
+      given: (lattice) => {
+        lattice.broken = new TypeError('a bug');
+      },
+    },
   },
   'post /api/lattice/members/leave': {
     200: {},
     401: { options: { apiToken: 'secret' } },
     403: { more: { headers: { Origin: 'https://evil.example' } } },
-    503: { given: (lattice) => (lattice.stays = 'Nobody else is there.') },
+    503: {
+      given: (lattice) => {
+        lattice.stays = 'Nobody else is there.';
+      },
+    },
     ...INTERNAL,
   },
   'post /api/lattice/restores': {
@@ -178,7 +226,11 @@ const WAYS: Readonly<Record<string, Readonly<Record<number, Way>>>> = {
     403: { more: { headers: { Origin: 'https://evil.example' } } },
     ...GUARDED_READS,
     ...INTERNAL,
-    503: { given: (lattice) => (lattice.broken = new NodeHealingError('healing')) },
+    503: {
+      given: (lattice) => {
+        lattice.broken = new NodeHealingError('healing');
+      },
+    },
   },
   'get /api/lattice/log': { 200: { given: present }, 404: {}, ...GUARDED_READS, ...INTERNAL },
   'get /api/lattice/events': {
@@ -314,7 +366,9 @@ function requestText(one: Call): string {
 async function firstLine(port: number, text: string): Promise<string> {
   const socket = connect(port, '127.0.0.1');
   let got = '';
-  socket.on('data', (chunk) => (got += String(chunk)));
+  socket.on('data', (chunk) => {
+    got += String(chunk);
+  });
   socket.on('error', () => undefined);
   socket.write(text);
   await eventually(() => got.includes('\r\n'));

@@ -52,7 +52,8 @@ describe('the pages', () => {
   it.each(PROBLEM_SLUGS)('explain the problem %s in both languages', async (slug) => {
     const { type } = new HttpProblem(slug, '').body();
     const path = `/problems/${type.split(':').at(-1)}`;
-    const [english, portuguese] = [await get(path), await get(path, 'pt-BR,pt;q=0.9,en;q=0.1')];
+    const english = await get(path);
+    const portuguese = await get(path, 'pt-BR,pt;q=0.9,en;q=0.1');
     expect([english.status, portuguese.status]).toEqual([200, 200]);
     expect(english.text).toContain(type);
     expect(portuguese.text).toContain('<html lang="pt-BR">');

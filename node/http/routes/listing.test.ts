@@ -184,7 +184,11 @@ describe('listings of large values', () => {
     const lattice = filled();
     const { port } = await start(lattice);
     const bytes: number[] = [];
-    expect(await listed(port, 1000, async (length) => void bytes.push(length))).toEqual(KEYS);
+    expect(
+      await listed(port, 1000, async (length) => {
+        bytes.push(length);
+      }),
+    ).toEqual(KEYS);
     expect(bytes).toHaveLength(12);
     expect(Math.max(...bytes)).toBeLessThan(1_060_000);
   });

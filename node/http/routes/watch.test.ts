@@ -110,7 +110,9 @@ function open(port: number, query = '', headers = ''): { readonly socket: Socket
   const socket = connect(port, '127.0.0.1');
   sockets.push(socket);
   const stream = { socket, text: '' };
-  socket.on('data', (bytes) => (stream.text += String(bytes)));
+  socket.on('data', (bytes) => {
+    stream.text += String(bytes);
+  });
   socket.on('error', () => undefined);
   socket.write(`GET ${PATH}${query} HTTP/1.1\r\nHost: x\r\n${headers}\r\n`);
   return stream;

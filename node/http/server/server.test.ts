@@ -33,7 +33,10 @@ it.each([
   try {
     await (await fetch(url, { method })).text();
     let isWaiting = true;
-    const drained = server.awaitDrained(limitMs).then(() => (isWaiting = false));
+    const drained = server.awaitDrained(limitMs).then(() => {
+      isWaiting = false;
+      return isWaiting;
+    });
     for (let turn = 0; turn < 10; turn += 1) await new Promise(setImmediate);
     expect(isWaiting).toBe(waits);
     clock.mockReturnValue(limitMs);

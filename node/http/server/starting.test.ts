@@ -81,7 +81,9 @@ describe('a node that is starting', () => {
   it('leaves a half-received request to the app', async () => {
     const socket = connect(port, '127.0.0.1');
     let got = '';
-    socket.on('data', (chunk) => (got += String(chunk)));
+    socket.on('data', (chunk) => {
+      got += String(chunk);
+    });
     socket.write('GET /health HTTP/1.1\r\nHost: x\r\n\r\nGET /api/lattice/nodes HTT');
     await eventually(() => got.includes('healthy'));
     server.serve(appFor(server, { api: new FakeLattice() }));

@@ -11,12 +11,15 @@ import {
   type DuplicateProcess,
 } from './duplicate-ids.ts';
 
-const [ada, ben] = [identityFromSeed(Buffer.alloc(32, 1)), identityFromSeed(Buffer.alloc(32, 2))];
+const ada = identityFromSeed(Buffer.alloc(32, 1));
+const ben = identityFromSeed(Buffer.alloc(32, 2));
 const T = 1_767_225_600_000;
 
 describe('two processes with one identity', () => {
   it('are both informed by a member that hears both, and agree on the younger', () => {
-    const [older, younger, member] = [holder(ada, 'a', T), holder(ada, 'b', T + 5_000), holder(ben, 'c', T)];
+    const older = holder(ada, 'a', T);
+    const younger = holder(ada, 'b', T + 5_000);
+    const member = holder(ben, 'c', T);
     for (let round = 0; round < 3; round += 1) {
       ask(older, member);
       ask(younger, member);
@@ -29,7 +32,8 @@ describe('two processes with one identity', () => {
   });
 
   it('are informed however often the copy is started', () => {
-    const [older, member] = [holder(ada, 'a', T), holder(ben, 'c', T)];
+    const older = holder(ada, 'a', T);
+    const member = holder(ben, 'c', T);
     for (let life = 1; life <= 8; life += 1) {
       const copy = holder(ada, String(life), T + life);
       for (let round = 0; round < 4; round += 1) for (const one of [older, copy]) ask(one, member);
@@ -44,7 +48,8 @@ describe('two processes with one identity', () => {
   });
 
   it('find out without a third when one of them asks the other', () => {
-    const [older, younger] = [holder(ada, 'a', T), holder(ada, 'b', T + 1)];
+    const older = holder(ada, 'a', T);
+    const younger = holder(ada, 'b', T + 1);
     ask(younger, older);
     ask(younger, older);
     expect(younger.twins).toMatchObject([{ isOlder: true }]);
@@ -53,14 +58,17 @@ describe('two processes with one identity', () => {
   });
 
   it('agree when their clocks show the same time', () => {
-    const [one, other] = [holder(ada, 'a', T), holder(ada, 'b', T)];
+    const one = holder(ada, 'a', T);
+    const other = holder(ada, 'b', T);
     ask(other, one);
     ask(other, one);
     expect([one.twins, other.twins].map(([twin]) => twin?.isOlder)).toEqual([false, true]);
   });
 
   it('are asked again as soon as a member heard both, because there is news for each', () => {
-    const [older, younger, member] = [holder(ada, 'a', T), holder(ada, 'b', T + 5), holder(ben, 'c', T)];
+    const older = holder(ada, 'a', T);
+    const younger = holder(ada, 'b', T + 5);
+    const member = holder(ben, 'c', T);
     ask(older, member);
     expect(member.asked).toEqual([]);
     ask(younger, member);
@@ -97,7 +105,8 @@ describe('a second process', () => {
   });
 
   it('is still detected when a member invents others', () => {
-    const [older, younger] = [holder(ada, 'a', T), holder(ada, 'b', T + 5)];
+    const older = holder(ada, 'a', T);
+    const younger = holder(ada, 'b', T + 5);
     for (let i = 0; i < 50; i += 1)
       younger.duplicateIds.onHeaders(ben.id, '', `${i.toString(16).padStart(32, '0')} ${T}`);
     ask(younger, older);
@@ -117,7 +126,9 @@ describe('a second process', () => {
   );
 
   it('is no longer passed on after half a minute of silence', () => {
-    const [older, younger, member] = [holder(ada, 'a', T), holder(ada, 'b', T + 5), holder(ben, 'c', T)];
+    const older = holder(ada, 'a', T);
+    const younger = holder(ada, 'b', T + 5);
+    const member = holder(ben, 'c', T);
     ask(older, member);
     member.now += 31_000;
     ask(younger, member);

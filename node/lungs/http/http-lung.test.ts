@@ -111,7 +111,8 @@ describe('HttpLung', () => {
   });
 
   it('counts its bytes by purpose, and so do the routes', async () => {
-    const [asker, answerer] = [new Traffic(), new Traffic()];
+    const asker = new Traffic();
+    const answerer = new Traffic();
     const server = await world.server({ onBytes: answerer.count });
     const { lung, events } = await world.lung({ urls: [server.url], onBytes: asker.count });
     await eventually(() => eventsOf(events, 'peer-seen')[0]);
@@ -189,7 +190,8 @@ describe('HttpLung', () => {
 
   it('tries that configured address again although members have filled the registry meanwhile', async () => {
     const own = await world.server({ self: SELF });
-    const [member, liar] = [await world.server(), await world.server({ self: OTHER })];
+    const member = await world.server();
+    const liar = await world.server({ self: OTHER });
     let target = own.url;
     const url = await world.proxy(
       () => target,
@@ -609,7 +611,9 @@ describe('HttpLung', () => {
       type: 'request-received',
       peer: PEER,
       bytes: Uint8Array.of(1),
-      answer: (bytes) => (answer = bytes),
+      answer: (bytes) => {
+        answer = bytes;
+      },
     });
     expect(answer).toBeNull();
   });

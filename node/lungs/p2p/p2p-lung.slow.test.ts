@@ -111,7 +111,10 @@ describe('membership', () => {
     const server = net.createServer((socket) => {
       socket.on('error', () => undefined);
       dials += 1;
-      if (dials > 1) return void socket.resume();
+      if (dials > 1) {
+        socket.resume();
+        return;
+      }
       socket.write(Buffer.alloc(24));
       socket.on('data', () => socket.bytesRead > 24 && socket.resetAndDestroy());
     });
@@ -331,7 +334,9 @@ describe('a distant peer', () => {
         [near, ends],
         [ends, near],
       ] as const) {
-        from.on('data', (bytes) => void setTimeout(() => to.write(bytes), 80));
+        from.on('data', (bytes) => {
+          setTimeout(() => to.write(bytes), 80);
+        });
         from.on('error', () => undefined);
         from.on('close', () => to.destroy());
       }
@@ -404,7 +409,8 @@ describe('what members ask each other besides gossip', () => {
 describe('a long answer over a slow line', () => {
   it('proves that its sender is alive, although it delays the heartbeats', async () => {
     const { a, b, proxy } = await proxied();
-    const [asker, answerer] = [a, b];
+    const asker = a;
+    const answerer = b;
     answerer.onAsked = () => new Uint8Array(1_000_000);
     proxy.slow(2_000_000);
     asker.lung.perform({
@@ -529,7 +535,9 @@ describe('healing', () => {
 /** A lung that dials this server. */
 async function dialling(server: net.Server) {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  cleanups.push(async () => void server.close());
+  cleanups.push(async () => {
+    server.close();
+  });
   const bootstrap = [`/ip4/127.0.0.1/tcp/${(server.address() as AddressInfo).port}`];
   return started(1, { bootstrap, dialTimeoutsMs: [30_000], handshakeTimeoutMs: 30_000 });
 }

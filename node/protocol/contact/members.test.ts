@@ -12,7 +12,8 @@ const options: MembersOptions = {
   graceMs: 7 * DAY_MS,
   admission: 'open',
 };
-const [ada, ben] = [memberNumber(65_000), memberNumber(65_001)];
+const ada = memberNumber(65_000);
+const ben = memberNumber(65_001);
 
 describe('members', () => {
   it('count from the moment in which they are met, and the store must know before anybody is told', () => {

@@ -10,7 +10,8 @@ const ROOMY = { push: Infinity, mayPush: () => true };
 describe('writes that gossip brings to the members', () => {
   it('are done when enough members acknowledged their batch', () => {
     const { acks, write } = make();
-    const [one, other] = [write(1, 3), write(2, 3)];
+    const one = write(1, 3);
+    const other = write(2, 3);
     const number = acks.publish([...one, ...other]);
     if (number === null) throw new Error('somebody waits for it');
     expect(acks.published(near.id, number)).toEqual([...one, ...other].map(({ id }) => ({ id })));
@@ -103,7 +104,10 @@ function make() {
   const acks = new Acks(1_000, () => 0);
   let sequence = 0;
   const write = (request: number, need: number, count = 1) => {
-    const records = Array.from({ length: count }, () => testRecord({ author, sequence: (sequence += 1) }));
+    const records = Array.from({ length: count }, (_, index) =>
+      testRecord({ author, sequence: sequence + index + 1 }),
+    );
+    sequence += count;
     acks.open(request, { need, zones: 0, written: [], records, signatures: null }, SELF, 0);
     return records;
   };

@@ -14,7 +14,9 @@ interface CertificateVector {
 }
 
 const FILE = new URL('../../test/vectors/member-v1.json', import.meta.url);
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 const key = certificateKey(ada.id, bob.id);
 
 it('the vectors of certificates are kept to', () => {

@@ -75,7 +75,9 @@ describe('a member', () => {
   });
 
   it('believes certificates of members only, whenever they come', () => {
-    const [one, two, stranger] = [new Node(1), new Node(2), new Node(3)];
+    const one = new Node(1);
+    const two = new Node(2);
+    const stranger = new Node(3);
     stranger.meets(names[0], 0);
     two.meets(names[1], 0);
     one.learns([...stranger.written, ...two.written]);
@@ -129,7 +131,8 @@ describe('a member', () => {
 
   it('cuts off whom the operator revokes, after a moment in which it hears of it, and takes it back', () => {
     const node = new Node(1, { operator: operator.id });
-    const [kept, revoked] = [testIdentity(2).id, testIdentity(3).id];
+    const kept = testIdentity(2).id;
+    const revoked = testIdentity(3).id;
     node.learns([node.id, kept, revoked].map((id, i) => signCertificate(operator, id, 'admit', 900, i)));
     node.linked = [kept, revoked];
     node.at(1_000);
@@ -174,7 +177,8 @@ describe('a member', () => {
   });
 
   it('takes no certificate for a name with characters outside base58', () => {
-    const [node, liar] = [new Node(1), testIdentity(2)];
+    const node = new Node(1);
+    const liar = testIdentity(2);
     node.meets(liar.id, 0);
     const aliases = [`1\u0100${liar.id.slice(1)}`, `${liar.id.slice(0, -1)}\u0100`];
     const keys = aliases.map((alias) => `${partOf(liar.id)}member/${alias}`);
@@ -193,7 +197,8 @@ describe('a member', () => {
   });
 
   it('forgets whom it is told to forget, also if others admitted it, and admits it again when it is heard', () => {
-    const [one, two] = [new Node(1), new Node(2)];
+    const one = new Node(1);
+    const two = new Node(2);
     const [gone] = names;
     for (const id of [two.id, gone]) one.meets(id, 0);
     two.meets(gone, 0);
@@ -207,7 +212,8 @@ describe('a member', () => {
   });
 
   it('believes nobody who puts out members', () => {
-    const [one, two] = [new Node(1), new Node(2)];
+    const one = new Node(1);
+    const two = new Node(2);
     for (const id of [two.id, names[0]]) one.meets(id, 0);
     for (const word of ['forget', 'revoke'] as const) two.isTold(word, names[0]);
     one.learns(two.written);
@@ -215,7 +221,8 @@ describe('a member', () => {
   });
 
   it('puts out a liar with all whom it invented, and keeps whom it heard itself', () => {
-    const [node, liar] = [new Node(1), new Node(2, { foundingMs: 10_000 })];
+    const node = new Node(1);
+    const liar = new Node(2, { foundingMs: 10_000 });
     const [real] = names;
     for (const id of names) liar.meets(id, 0);
     node.meets(liar.id, 0);
@@ -238,7 +245,8 @@ describe('a member', () => {
   });
 
   it('no longer counts whom only somebody admitted who is no member any more', () => {
-    const [one, two] = [new Node(1), new Node(2)];
+    const one = new Node(1);
+    const two = new Node(2);
     one.meets(two.id, 0);
     two.meets(names[0], 0);
     one.learns(two.written);

@@ -13,7 +13,8 @@ interface AckVector {
 }
 
 const FILE = new URL('../../test/vectors/ack-v1.json', import.meta.url);
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 const records = testCommits(ada, [1, 3]).flat();
 const acknowledge = acknowledgerOf(bob.id, (bytes) => bob.sign(bytes));
 const signature = acknowledge(records, 0);

@@ -13,14 +13,17 @@ import { partOf } from './reserved.ts';
 import { Tombstones } from './tombstones.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 
 describe('an author that signs many records under one dot', () => {
   it('keeps the same few of many records under one dot, whatever came first, and stays fast', () => {
     const records = Array.from({ length: 1_000 }, (_, n) =>
       testRecord({ author: bob, key: `k${n}`, sequence: 7 }),
     );
-    const [one, other] = [replicaOf(ada), replicaOf(ada)];
+    const one = replicaOf(ada);
+    const other = replicaOf(ada);
     for (const record of records) one.merge(record, 1_000);
     for (const record of records.toReversed()) other.merge(record, 1_000);
     expect(one.recordCount()).toBe(8);
@@ -82,7 +85,8 @@ describe('a key that a liar crowds', () => {
   it('keeps the same siblings on every node if it is reserved, and no other node writes it', () => {
     const key = `${partOf(bob.id)}x`;
     const siblings = Array.from({ length: 40 }, (_, n) => testRecord({ author: bob, key, sequence: n + 1 }));
-    const [one, other] = [replicaOf(ada), replicaOf(eve)];
+    const one = replicaOf(ada);
+    const other = replicaOf(eve);
     for (const sibling of siblings) one.merge(sibling, 1_000);
     for (const sibling of siblings.toReversed()) other.merge(sibling, 1_000);
     expect(one.live(key)).toHaveLength(SIBLINGS_MAX);
@@ -125,7 +129,8 @@ describe('a key that a liar crowds', () => {
   });
 
   it('takes a write that replaces siblings, however many there are', () => {
-    const [replica, other] = [replicaOf(ada), replicaOf(eve)];
+    const replica = replicaOf(ada);
+    const other = replicaOf(eve);
     for (let n = 1; n <= 60; n += 1) {
       const sibling = testRecord({ author: bob, key: 'k', value: `${n}`, sequence: n });
       for (const each of [replica, other]) each.merge(sibling, 1_000);
@@ -160,7 +165,8 @@ describe('tombstones', () => {
   });
 
   it('of one key are forgotten beyond a limit, on disk too, and what they deleted stays away', () => {
-    const [replica, other] = [replicaOf(ada), replicaOf(testIdentity(4))];
+    const replica = replicaOf(ada);
+    const other = replicaOf(testIdentity(4));
     const value = testRecord({ author: eve, key: 'k', stamp: at(10) });
     const gone = { key: 'k', value: null };
     const deletion = testRecord({ author: eve, ...gone, sequence: 2, context: [value.dot], stamp: at(20) });

@@ -5,7 +5,8 @@ import { trustStored } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 const NOW = 5_000;
 const at = (wallMs: number) => ({ wallMs, counter: 0 });
 const value = testRecord({ author: ada, sequence: 1, stamp: at(1_000) });

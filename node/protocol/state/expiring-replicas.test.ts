@@ -7,7 +7,10 @@ const KEY = 'key';
 const HOUR_MS = 3_600_000;
 
 it('neither erases nor revives a value through a write that knows only the tombstone', () => {
-  const [a, b, c, d] = [replicaOf(1), replicaOf(2), replicaOf(3), replicaOf(4)];
+  const a = replicaOf(1);
+  const b = replicaOf(2);
+  const c = replicaOf(3);
+  const d = replicaOf(4);
   send(put(d, '"old"', 1_000), [b], 1_000);
   const overwriting = put(b, '"new"', 2_000);
   const brief = put(a, '"brief"', 3_000, 3_500);
@@ -24,8 +27,10 @@ it.each([
   ['another node', false],
   ['the node itself', true],
 ])('deletes no write of %s when it gets a new stamp, after clocks were ahead', (_who, isOwn) => {
-  const [a, b] = [replicaOf(1), replicaOf(2)];
-  const [ahead, right] = [2 * HOUR_MS, HOUR_MS];
+  const a = replicaOf(1);
+  const b = replicaOf(2);
+  const ahead = 2 * HOUR_MS;
+  const right = HOUR_MS;
   const kept = put(isOwn ? b : a, '"keep"', ahead);
   const brief = put(replicaOf(3), '"brief"', ahead + 1, ahead + 2);
   send(brief, [a, b], ahead + 1);

@@ -3,7 +3,8 @@ import { forgetHoles } from './holes.ts';
 import { LiveDots } from './memory/live-dots.ts';
 import { VersionVector } from './version-vector.ts';
 
-const [honest, liar] = [testIdentity(1).id, testIdentity(2).id];
+const honest = testIdentity(1).id;
+const liar = testIdentity(2).id;
 const DEAD_MAX = 200;
 
 describe('a member that leaves out every other sequence', () => {

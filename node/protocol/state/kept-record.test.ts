@@ -3,7 +3,8 @@ import { pathOf } from './merkle.ts';
 import { decodeRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 
 describe('kept record', () => {
   it('reads back as the same record', () => {

@@ -36,11 +36,13 @@ describe('a replica with large values', () => {
   });
 
   it.each([500, 900, 1_100])('counts values of %d bytes as the members do that receive them', (length) => {
-    const [author, member] = [make(), make()];
+    const author = make();
+    const member = make();
     author.write(KEYS, JSON.stringify('v'.repeat(length)));
     for (const { record } of author.replica.drainChanges()?.put ?? [])
       member.replica.merge(trustStored(record), NOW);
-    const [here, there] = [author.replica.quotas, member.replica.quotas];
+    const here = author.replica.quotas;
+    const there = member.replica.quotas;
     expect([there.memory, there.store]).toEqual([here.memory, here.store]);
   });
 

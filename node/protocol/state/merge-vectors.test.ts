@@ -18,7 +18,9 @@ interface Vector {
 }
 
 const FILE = fileURLToPath(new URL('../../test/vectors/merge-v1.json', import.meta.url));
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 
 const first = testRecord({ author: ada, value: '1', sequence: 1, stamp: { wallMs: 1_000, counter: 0 } });
 const second = testRecord({

@@ -6,7 +6,8 @@ import type { VerifiedRecord } from './record.ts';
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 
 const NODES = [1, 2, 3].map(testIdentity);
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 
 describe('merge', () => {
   it('keeps exactly the records that no later write replaced, in whatever order and however often they arrive', () => {
@@ -67,12 +68,14 @@ describe('merge', () => {
   });
 
   it('keeps a delete and a write that did not know of each other', () => {
-    const [gone, kept] = [testRecord({ author: ada, value: null }), testRecord({ author: bob })];
+    const gone = testRecord({ author: ada, value: null });
+    const kept = testRecord({ author: bob });
     expect(idsOf(mergeKey([gone], kept).live)).toEqual(idsOf([gone, kept]));
   });
 
   it('keeps both records of an author who used a dot twice', () => {
-    const [one, two] = [testRecord({ author: ada, value: '1' }), testRecord({ author: ada, value: '2' })];
+    const one = testRecord({ author: ada, value: '1' });
+    const two = testRecord({ author: ada, value: '2' });
     expect(idsOf(mergeKey([one], two).live)).toEqual(idsOf([two, one]));
     expect(mergeKey([one], two).live).toEqual(mergeKey([two], one).live);
   });
@@ -84,9 +87,11 @@ describe('merge', () => {
   });
 
   it('breaks a tie of stamps by author, then by id', () => {
-    const [a1, a2] = [testRecord({ author: ada, value: '1' }), testRecord({ author: ada, value: '2' })];
+    const a1 = testRecord({ author: ada, value: '1' });
+    const a2 = testRecord({ author: ada, value: '2' });
     const b = testRecord({ author: bob });
-    const greatest = ada.id > bob.id ? (a1.id > a2.id ? a1 : a2) : b;
+    const greatestByAda = a1.id > a2.id ? a1 : a2;
+    const greatest = ada.id > bob.id ? greatestByAda : b;
     expect(winnerOf([a1, a2, b])).toBe(greatest);
     expect(winnerOf([])).toBeNull();
   });

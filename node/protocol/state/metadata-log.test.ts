@@ -98,7 +98,8 @@ function lattice(count: number) {
   const commit = (n: number, change: Partial<CurrentMetadata> = {}) => {
     const author = ids[n % count] ?? testIdentity(1).id;
     seen.add({ author, sequence: seen.last(author) + 1 });
-    const [head, vector] = [new Uint8Array(32).fill(n), seen.clone()];
+    const head = new Uint8Array(32).fill(n);
+    const vector = seen.clone();
     const piece = log.next({
       head,
       forgottenMs: 0,

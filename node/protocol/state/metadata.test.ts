@@ -3,7 +3,8 @@ import { decodeMetadata, encodeMetadata, membersOnly } from './metadata.ts';
 import { testIdentity } from '../../../test/support/records.ts';
 import { VersionVector } from './version-vector.ts';
 
-const [ada, ben] = [testIdentity(1).id, testIdentity(2).id];
+const ada = testIdentity(1).id;
+const ben = testIdentity(2).id;
 const head = new Uint8Array(32).fill(5);
 const members = [
   { id: ben, silentMs: 604_800_000, heardAtMs: 1_767_225_600_000 },

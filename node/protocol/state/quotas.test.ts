@@ -9,7 +9,9 @@ import type { WriteEntry } from './write.ts';
 const BYTES_MAX = 20_000;
 /** Large enough for batches of 128 to fill it closely. */
 const LARGE_MAX = 200_000;
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 
 describe('a full replica', () => {
   it('takes all deletes of a member, although they need more memory than the values', () => {
@@ -52,7 +54,8 @@ describe.each([
   ['store', { storeBytesMax: LARGE_MAX }],
 ] as const)('replicas far above the limit of their %s', (quota, limits) => {
   it('still write and take the keys of the cluster', () => {
-    const [full, member] = [overfull(ada), overfull(bob)];
+    const full = overfull(ada);
+    const member = overfull(bob);
     // Together, these values exceed the share. But each replaces the last.
     for (let n = 1; n <= 50; n += 1)
       expect(pass(member, full, [{ key: `${partOf(bob.id)}x`, value: '1'.repeat(20 * n) }])).toEqual([
@@ -89,7 +92,8 @@ describe.each([
 });
 
 it('counts the deadlines of values that expire', () => {
-  const [plain, expiring] = [replicaOf(ada), replicaOf(ada)];
+  const plain = replicaOf(ada);
+  const expiring = replicaOf(ada);
   plain.write([{ key: 'k', value: '1' }], null, 1_000);
   expiring.write([{ key: 'k', value: '1', expiresAt: 9_000 }], null, 1_000);
   expect(expiring.quotas.memory.bytes - plain.quotas.memory.bytes).toBeGreaterThanOrEqual(DEADLINE_BYTES);
@@ -105,7 +109,8 @@ it('keeps no more for the deadline of a long key than it counts', () => {
 
 /** Two equal replicas at their limit. Records of one commit share their seal, so each takes little memory. */
 function filled(value = '1') {
-  const [full, member] = [replicaOf(ada), replicaOf(bob)];
+  const full = replicaOf(ada);
+  const member = replicaOf(bob);
   const keys: string[] = [];
   for (let n = 0; n < 100; n += 1) {
     const entries = Array.from({ length: 4 }, (_, i) => ({ key: `k${n}-${i}`, value }));

@@ -6,7 +6,9 @@ import { keptForm } from './kept-record.ts';
 import { decodeRecord, trustStored, type SignedRecord } from './record.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 const AUTHORS = [ada, bob];
 const BYTES_MAX = 1_048_576;
 
@@ -46,7 +48,8 @@ describe('a record out of a message', () => {
         // In another order, and some of them twice.
         const sent = [...records, ...records.slice(0, 5)].map((_, i, all) => all[(i * step) % all.length]);
         const list = sent.filter((record) => record !== undefined);
-        const [plain, fresh] = [replicaOf(eve), replicaOf(eve)];
+        const plain = replicaOf(eve);
+        const fresh = replicaOf(eve);
         const outcomes = (replica: Replica, some: readonly SignedRecord[]) =>
           some.map((record) => replica.merge(trustStored(record), 1_500));
         const alone = list.map(({ bytes }) => decodeRecord(bytes));

@@ -15,7 +15,9 @@ import {
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { volume } from '../../../chaos/test/support/volume.ts';
 
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 const sign = (bytes: Uint8Array): Uint8Array => ada.sign(bytes);
 const VECTORS = new URL('../../test/vectors/record-v2.json', import.meta.url);
 

@@ -10,7 +10,9 @@ import { decodeRecord, trustStored, verifyRecord, type VerifiedRecord } from './
 import { testIdentity, testRecord } from '../../../test/support/records.ts';
 import { volume } from '../../../chaos/test/support/volume.ts';
 
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 
 describe('replica', () => {
   it('has the same root, winners and listing as every replica with the same records', () => {
@@ -434,7 +436,8 @@ class Store {
 
 describe('what a replica writes', () => {
   it('has ids and root at once, whatever shares a commit', () => {
-    const [single, together] = [replicaOf(ada), replicaOf(ada)];
+    const single = replicaOf(ada);
+    const together = replicaOf(ada);
     for (let i = 0; i < 50; i++) {
       for (const replica of [single, together])
         replica.write([{ key: `k${i % 30}`, value: `"${i}"` }], null, 10);
@@ -521,7 +524,8 @@ function reread(bytes: Uint8Array): VerifiedRecord {
 describe('a store restored from a backup', () => {
   it('believes sequences ahead of its clock once an own record proves them', () => {
     const replica = replicaOf(ada);
-    const [now, ahead] = [1_767_225_600_000, 1_767_229_200_000];
+    const now = 1_767_225_600_000;
+    const ahead = 1_767_229_200_000;
     const own = testRecord({ author: ada, sequence: ahead * 1_000, stamp: { wallMs: now, counter: 0 } });
     expect(replica.observeOwnSequence(own.dot.sequence + 7, now)).toBe(false);
     replica.merge(own, now);

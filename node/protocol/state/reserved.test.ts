@@ -7,7 +7,8 @@ import { ALL_KEYS } from './key-range.ts';
 import { Replica, REPLICA_DEFAULTS } from './replica.ts';
 import { fromClient, isInPlace, isReserved, partOf } from './reserved.ts';
 
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 const key = `${partOf(ada.id)}fact`;
 
 describe('a reserved key', () => {

@@ -17,7 +17,8 @@ describe('signature', () => {
   });
 
   it('accepts what the key signed and nothing else', () => {
-    const [ada, bob] = [testIdentity(1), testIdentity(2)];
+    const ada = testIdentity(1);
+    const bob = testIdentity(2);
     const bytes = Buffer.from('hello');
     const signature = ada.sign(bytes);
     expect(verifySignature(signature, bytes, ada.publicKey)).toBe(true);

@@ -65,7 +65,8 @@ describe('a version vector', () => {
   it('computes the difference to another one', () => {
     fc.assert(
       fc.property(dots, dots, dot, (a, b, probe) => {
-        const [left, right] = [vectorOf(a), vectorOf(b)];
+        const left = vectorOf(a);
+        const right = vectorOf(b);
         const rest = left.without(right);
         expect(rest.has(probe)).toBe(left.has(probe) && !right.has(probe));
         expect(left.isWithin(right)).toBe(rest.size === 0);

@@ -13,7 +13,8 @@ it.each([
   ['got much and then nothing', 1, [9_000, 9_000, 9_000, 9_000], [true, true, true, false]],
   ['gets only newer records', LACKED + 1, [2 * LACKED], [false]],
 ])('judges a member that %s', (_how, first, lasts, verdicts) => {
-  const [catchUp, exchanged] = [new CatchUp(dots(1, LACKED)), new Exchanged()];
+  const catchUp = new CatchUp(dots(1, LACKED));
+  const exchanged = new Exchanged();
   const look = (last: number): boolean => {
     exchanged.onVector(dots(first, last), hashLeaf([]));
     return catchUp.hasAdvanced(exchanged);

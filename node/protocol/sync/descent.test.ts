@@ -17,7 +17,8 @@ it('ends although a liar keeps listing ids and subtrees, and knows that it is in
   let listed = 0;
   const lie = ({ prefix }: { readonly prefix: string }, n: number): Difference => {
     if (n === 0) return { kind: 'children', prefix, digests: Array.from({ length: 16 }, () => root) };
-    const ids = Array.from({ length: IDS_A_REPLY }, () => `${(listed += 1)}` as RecordId);
+    const ids = Array.from({ length: IDS_A_REPLY }, (_, index) => `${listed + index + 1}` as RecordId);
+    listed += IDS_A_REPLY;
     return { kind: 'entries', prefix, ids };
   };
   for (let round = 0; round < 10; round += 1) {
@@ -35,7 +36,8 @@ it('does not fetch listed records that gossip has brought meanwhile', () => {
   const replica = newReplica();
   const recordOf = (sequence: number) =>
     testRecord({ author: testIdentity(2), key: `k${sequence}`, sequence });
-  const [arrived, lacking] = [recordOf(1), recordOf(2)];
+  const arrived = recordOf(1);
+  const lacking = recordOf(2);
   const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
   for (const { id } of [arrived, lacking]) transfers.listTheirs(id);
   replica.merge(arrived, arrived.stamp.wallMs);
@@ -48,7 +50,9 @@ it('lists all records for an empty peer, but not in one step', () => {
   replica.write(entries, null, 1_000);
   const transfers = new Transfers(SESSION_DEFAULTS, NO_TRANSFER_LIMITS);
   const listed = new Set<RecordId>();
-  transfers.listOurs = (id) => void listed.add(id);
+  transfers.listOurs = (id) => {
+    listed.add(id);
+  };
   const descent = new Descent(transfers, 256);
   for (let round = 0; round < 10; round += 1) {
     const question = descent.next(replica);

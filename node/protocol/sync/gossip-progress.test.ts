@@ -78,7 +78,8 @@ describe('a flow of writes', () => {
 });
 
 it('does not conclude from an old report that the member lacks a record', () => {
-  const [flow, exchanged] = [new GossipProgress(), new Exchanged()];
+  const flow = new GossipProgress();
+  const exchanged = new Exchanged();
   exchanged.onVector(seen(5), hashLeaf([]));
   const carries = (now: number, beaconAt: number): boolean =>
     flow.carries({ ...OPTIONS, now, beaconAt, unlikeSince: 0 }, seen(10), exchanged);
@@ -87,7 +88,8 @@ it('does not conclude from an old report that the member lacks a record', () => 
 
 describe('a node that is far behind', () => {
   function behind() {
-    const [flow, exchanged] = [new GossipProgress(), new Exchanged()];
+    const flow = new GossipProgress();
+    const exchanged = new Exchanged();
     const look = (now: number, own: number, theirs: number, coming = 0) => {
       exchanged.onVector(seen(theirs), hashLeaf([]));
       const carries = flow.carries(
@@ -96,7 +98,8 @@ describe('a node that is far behind', () => {
         exchanged,
         () => seen(coming),
       );
-      return carries ? (flow.mayBeBehind ? 'waits' : 'may compare') : 'fetches';
+      if (!carries) return 'fetches';
+      return flow.mayBeBehind ? 'waits' : 'may compare';
     };
     return look;
   }

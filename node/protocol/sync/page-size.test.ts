@@ -81,10 +81,8 @@ describe('the load of a message', () => {
 
   it('stays smaller for a minute if even that times out while short messages pass', () => {
     const loads = new AdaptivePageSize();
-    const [short, page] = [
-      { bytes: 0, records: 0 },
-      { bytes: 65_536, records: 200 },
-    ];
+    const short = { bytes: 0, records: 0 };
+    const page = { bytes: 65_536, records: 200 };
     for (let n = 0; n < 10; n += 1) loads.failed(page, null, n);
     expect(loads.pull).toBe(65_536);
     loads.passed(short, 0, 100);

@@ -120,7 +120,8 @@ describe('a page asked ahead', () => {
       if (question !== null) ahead += 1;
       let next = question !== null && isLost(ahead) ? null : ask(question);
       if (question !== null && next === null) session.forgetAhead();
-      const [part, rest] = [page.records.slice(0, 3), page.records.slice(3)];
+      const part = page.records.slice(0, 3);
+      const rest = page.records.slice(3);
       mergeAll(ours, { ...page, records: part });
       session.countArrived(part.length);
       mergeAll(ours, { ...page, records: rest });

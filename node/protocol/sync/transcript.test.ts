@@ -30,11 +30,9 @@ interface Transcript {
 const FILE = fileURLToPath(new URL('../../test/vectors/sync-v4.json', import.meta.url));
 const NOW = 1_767_225_600_000;
 
-const [shared, onlyAsker, onlyAnswerer] = [
-  testCommits(testIdentity(1), [40], 'shared/').flat(),
-  records(2, 'asker', 3),
-  testCommits(testIdentity(3), [1, 4], 'answerer/').flat(),
-];
+const shared = testCommits(testIdentity(1), [40], 'shared/').flat();
+const onlyAsker = records(2, 'asker', 3);
+const onlyAnswerer = testCommits(testIdentity(3), [1, 4], 'answerer/').flat();
 
 describe('transcripts of anti-entropy', () => {
   const made = [
@@ -70,7 +68,8 @@ describe('transcripts of anti-entropy', () => {
 });
 
 function transcript(name: string, { isExplained }: { readonly isExplained: boolean }): Transcript {
-  const [asker, answerer] = [replica(4, onlyAsker), replica(5, onlyAnswerer)];
+  const asker = replica(4, onlyAsker);
+  const answerer = replica(5, onlyAnswerer);
   const exchanged = new Exchanged();
   if (!isExplained) {
     exchanged.onVector(answerer.vector.clone(), answerer.root());

@@ -7,7 +7,8 @@ import { SiblingLimiter } from './sibling-limiter.ts';
 
 describe('a crowded key', () => {
   it('is settled by one node after a random moment, and the others leave it at that', () => {
-    const [fast, slow] = [nodeOf(1, 0.1), nodeOf(2, 0.9)];
+    const fast = nodeOf(1, 0.1);
+    const slow = nodeOf(2, 0.9);
     for (const node of [fast, slow]) node.crowd();
     expect(fast.settleAt(40)).toHaveLength(0);
     const [settled] = fast.settleAt(60);

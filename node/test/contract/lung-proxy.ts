@@ -85,7 +85,11 @@ export class SilentProxy {
       if (ms > 0) await delay(ms);
       done(null, chunk);
     };
-    return new Transform({ transform: (chunk: Buffer, _encoding, done) => void pass(chunk, done) });
+    return new Transform({
+      transform: (chunk: Buffer, _encoding, done) => {
+        void pass(chunk, done);
+      },
+    });
   }
 
   #closed(socket: net.Socket, other: net.Socket): void {

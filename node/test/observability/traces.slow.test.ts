@@ -83,7 +83,8 @@ afterAll(async () => {
 });
 
 it('shows a write in one trace, from the answer to the last disk, and in that of the client', async () => {
-  const [trace, parent] = ['4bf92f3577b34da6a3ce929d0e0e4736', '00f067aa0ba902b7'];
+  const trace = '4bf92f3577b34da6a3ce929d0e0e4736';
+  const parent = '00f067aa0ba902b7';
   const headers = { traceparent: `00-${trace}-${parent}-01` };
   const url = keyUrl(cluster.nodes[0]?.url ?? '', 'a secret name');
   const reachesAll = async (): Promise<true | null> =>

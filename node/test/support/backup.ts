@@ -31,7 +31,8 @@ export function testBackup(signed: readonly SignedRecord[] = BACKED_UP.slice(1))
 
 /** Reads and checks a backup that comes in pieces of this size. @throws CodecError */
 export function readBackup(bytes: Uint8Array, piece = bytes.length): BackupContent {
-  const [reader, content] = [new BackupReader(), new BackupContent()];
+  const reader = new BackupReader();
+  const content = new BackupContent();
   for (let at = 0; at < bytes.length; at += piece)
     for (const part of reader.push(bytes.subarray(at, at + piece))) content.add(part);
   reader.end();

@@ -53,9 +53,14 @@ export async function forwardProxy(): Promise<ForwardProxy> {
   });
   server.on('connect', (request, near: Socket, head: Buffer) => {
     note(`CONNECT ${request.url}`, request.headers['proxy-authorization']);
-    if (proxy.mood === 'mute') return void near.on('end', () => near.destroy()).resume();
-    if (proxy.mood === 'forbidden')
-      return void near.end('HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n');
+    if (proxy.mood === 'mute') {
+      near.on('end', () => near.destroy()).resume();
+      return;
+    }
+    if (proxy.mood === 'forbidden') {
+      near.end('HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n');
+      return;
+    }
     const far = connect(Number(request.url?.split(':').at(-1)), '127.0.0.1', () => {
       near.write('HTTP/1.1 200 Connection established\r\n\r\n');
       far.write(head);

@@ -13,7 +13,8 @@ async function pair() {
     const lung = new MemoryLung('p2p', { id, network, beacon: () => root });
     return Object.assign(new Recorded(lung, id), { lung });
   };
-  const [a, b] = [make(1), make(2)];
+  const a = make(1);
+  const b = make(2);
   await a.start();
   await b.start();
   const write = (): void => {

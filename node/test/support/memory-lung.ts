@@ -175,7 +175,9 @@ export class MemoryLung implements Lung {
     };
     const unanswered = (reason: string): void => settle({ type: 'request-failed', peer, exchange, reason });
     const cancel = this.#after(timeoutMs, () => unanswered('timeout'));
-    const failLater = (reason: string): void => void this.#after(0, () => unanswered(reason));
+    const failLater = (reason: string): void => {
+      this.#after(0, () => unanswered(reason));
+    };
     if (bytes.length > EXCHANGE_BYTES_MAX) return failLater(`question of ${bytes.length} bytes is too large`);
     if (!this.#links.has(peer)) return failLater('not connected');
     this.#network.send(this.id, peer, (other) => {

@@ -65,7 +65,9 @@ function serveEngineApi(): void {
       socket.resume();
     });
   });
-  server.prependListener('request', (_request, response) => (response.shouldKeepAlive = false));
+  server.prependListener('request', (_request, response) => {
+    response.shouldKeepAlive = false;
+  });
   front.listen(path.join(directory, 'api.sock'));
 }
 

@@ -10,7 +10,10 @@ const has = (defect: string): boolean => process.env['DEFECT'] === defect;
 let hasServed = false;
 
 createServer(({ url = '' }, response) => {
-  if (has('needs-nobody')) return void response.end();
+  if (has('needs-nobody')) {
+    response.end();
+    return;
+  }
   void fetch(`http://store:8080${url}`, { signal: AbortSignal.timeout(2_500) }).then(
     async (answer) => {
       hasServed = true;

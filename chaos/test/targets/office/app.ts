@@ -18,7 +18,10 @@ if (role === 'web') {
   );
   https
     .createServer({ key: pem, cert: pem }, ({ url }, response) => {
-      if (url !== process.env['PAGE']) return void response.writeHead(404).end();
+      if (url !== process.env['PAGE']) {
+        response.writeHead(404).end();
+        return;
+      }
       net
         .connect(8000, 'store')
         .once('data', (product) => response.end(product))

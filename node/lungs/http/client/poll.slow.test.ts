@@ -16,8 +16,12 @@ const HOLDING = { cutsMax: 3, againMs: 60_000, pauseMs: 10 };
 
 /** What a proxy does to an answer that waits for too long. */
 type Cut = (response: ServerResponse) => void;
-const hangUp: Cut = (response) => void response.destroy();
-const gatewayTimeout: Cut = (response) => void response.writeHead(504).end('<h1>Gateway Timeout</h1>');
+const hangUp: Cut = (response) => {
+  response.destroy();
+};
+const gatewayTimeout: Cut = (response) => {
+  response.writeHead(504).end('<h1>Gateway Timeout</h1>');
+};
 
 describe('behind a proxy that cuts off after 300 ms', () => {
   let world: World;

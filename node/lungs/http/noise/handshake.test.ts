@@ -5,7 +5,8 @@ import { testIdentity } from '../../../../test/support/records.ts';
 import { initiate, MESSAGE_3_BYTES, newCredentials, respond } from './handshake.ts';
 
 const PSK = new Uint8Array(32).fill(1);
-const [CLIENT, SERVER] = [testIdentity(1), testIdentity(2)];
+const CLIENT = testIdentity(1);
+const SERVER = testIdentity(2);
 
 it('ends with the same keys on both sides, also after forged third messages', () => {
   const initiator = initiate(newCredentials(CLIENT), PSK);

@@ -29,7 +29,8 @@ it.each([
 ])('%s matches', (pattern, handshakeMessages) => {
   const vector = vectors.find((one) => one.protocol_name === `Noise_${pattern}_25519_ChaChaPoly_BLAKE2b`);
   if (vector === undefined) throw new Error('no vector');
-  const [initiator, responder] = [sideOf(vector, pattern, 'init'), sideOf(vector, pattern, 'resp')];
+  const initiator = sideOf(vector, pattern, 'init');
+  const responder = sideOf(vector, pattern, 'resp');
   for (const [n, { payload, ciphertext }] of vector.messages.entries()) {
     const [writer, reader] = n % 2 === 0 ? [initiator, responder] : [responder, initiator];
     const nonce = Math.floor((n - handshakeMessages) / 2);
@@ -43,7 +44,8 @@ it.each([
 });
 
 function sideOf(vector: Vector, pattern: string, side: 'init' | 'resp'): Noise {
-  const [secret, psk] = [vector[`${side}_static`], vector[`${side}_psks`]?.[0]];
+  const secret = vector[`${side}_static`];
+  const psk = vector[`${side}_psks`]?.[0];
   const staticKey = secret === undefined ? null : x25519.generateKeyPair(bytes(secret));
   const noise = new Noise(pattern, side === 'init', staticKey, {
     curve: { ...x25519, generateKeyPair: () => x25519.generateKeyPair(bytes(vector[`${side}_ephemeral`])) },

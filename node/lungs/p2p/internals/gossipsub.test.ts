@@ -18,7 +18,9 @@ const realNow = Date.now;
 const running: Stack[] = [];
 
 afterEach(() => stopAll(running));
-afterEach(() => void (Date.now = realNow));
+afterEach(() => {
+  Date.now = realNow;
+});
 afterAll(timersEnded);
 
 it('keeps only 32 bytes of a message id that a peer names', async () => {
@@ -35,7 +37,8 @@ it('keeps only 32 bytes of a message id that a peer names', async () => {
 
 it('still forgets message ids after the clock is set back', async () => {
   const { listener, dialler } = await connectedPair(running);
-  const [sender, receiver] = [inside(dialler), inside(listener)];
+  const sender = inside(dialler);
+  const receiver = inside(listener);
   const { deliveryRecords } = receiver.score;
   const caches = [sender.publishedMessageIds, receiver.seenCache, deliveryRecords.records];
   const beatAt = async (minutes: number): Promise<void> => {
@@ -59,7 +62,8 @@ it('still forgets message ids after the clock is set back', async () => {
 
 it('forwards to chosen peers only, and to the whole mesh afterwards', async () => {
   const { listener: relay, dialler: author } = await connectedPair(running);
-  const [chosen, other] = [await subscriberOf(relay, 3), await subscriberOf(relay, 4)];
+  const chosen = await subscriberOf(relay, 3);
+  const other = await subscriberOf(relay, 4);
   const { gossip } = relay.services;
   await until('all are in the mesh', () => meshOf(gossip, 'test').length === 3);
   gossip.addEventListener('gossipsub:message', ({ detail: { msg, msgId, propagationSource } }) => {

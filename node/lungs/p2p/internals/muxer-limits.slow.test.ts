@@ -5,8 +5,11 @@ import { connectedPair, layersOf, stopAll } from '../../../../test/support/p2p-s
 import type { Clock } from '../../../ports.ts';
 import type { Stack } from '../libp2p/types.ts';
 
-const [DATA, WINDOW_UPDATE, PING] = [0, 1, 2];
-const [SYN, RST] = [1, 8];
+const DATA = 0;
+const WINDOW_UPDATE = 1;
+const PING = 2;
+const SYN = 1;
+const RST = 8;
 const MIB = 1_048_576;
 const PINGS = Buffer.concat(Array.from({ length: 5000 }, () => header(PING, SYN, 0, 1)));
 
@@ -36,7 +39,8 @@ it('closes a connection whose peer grants windows and reads no data', async () =
 
 it('counts only the frames that wait now', async () => {
   const { dialled, accepted } = await connectedPair(running, racingClock());
-  const [ours, theirs] = [layersOf(accepted), layersOf(dialled)];
+  const ours = layersOf(accepted);
+  const theirs = layersOf(dialled);
   // The dialler's yamux would refuse answers to pings that it has not sent.
   theirs.socket.removeAllListeners('data');
   for (let stall = 0; stall < 3; stall++) {
@@ -53,7 +57,10 @@ it('delivers large transfers on many streams after a stall', async () => {
   const { dialler, accepted } = await connectedPair(running);
   let received = 0;
   await dialler.handle('/test', (stream) =>
-    stream.addEventListener('message', ({ data }) => (received += data.byteLength)),
+    stream.addEventListener('message', ({ data }) => {
+      received += data.byteLength;
+      return received;
+    }),
   );
   const streams = await Promise.all(Array.from({ length: 20 }, () => accepted.newStream('/test')));
   const { socket } = layersOf(accepted);
@@ -76,7 +83,10 @@ it('accepts a frame as large as the window, whose last byte comes alone', async 
   const { listener, dialled } = await connectedPair(running);
   let received = 0;
   await listener.handle('/test', (stream) =>
-    stream.addEventListener('message', ({ data }) => (received += data.byteLength)),
+    stream.addEventListener('message', ({ data }) => {
+      received += data.byteLength;
+      return received;
+    }),
   );
   const { id } = await dialled.newStream('/test');
   const { noise } = layersOf(dialled);
@@ -103,7 +113,9 @@ it.each([
   const clock = new HandClock();
   const { listener, dialled, accepted } = await connectedPair(running, clock);
   let isReached = false;
-  await listener.handle('/test', () => void (isReached = true));
+  await listener.handle('/test', () => {
+    isReached = true;
+  });
   // A long silence must not allow a longer burst.
   clock.pass(3_600_000);
   layersOf(dialled).noise.send(Buffer.concat(Array.from({ length: count }, (_, n) => frame(n))));
@@ -148,7 +160,13 @@ it('does not pause for a burst of 500 exchanges', async () => {
 /** A second passes with each reading, so no rate is ever exceeded. */
 function racingClock(): Clock {
   let now = 0;
-  return { ...realClock, monotonicMs: () => (now += 1_000) };
+  return {
+    ...realClock,
+    monotonicMs: () => {
+      now += 1_000;
+      return now;
+    },
+  };
 }
 
 function header(type: number, flags: number, stream: number, length: number): Buffer {

@@ -51,7 +51,10 @@ it.each([
   const { listener, dialled } = await connectedPair(running);
   let received = 0;
   await listener.handle('/test', (stream) =>
-    stream.addEventListener('message', ({ data }) => (received += data.byteLength)),
+    stream.addEventListener('message', ({ data }) => {
+      received += data.byteLength;
+      return received;
+    }),
   );
   await expect(dialled.newStream('/unknown')).rejects.toThrow('could not negotiate');
   const stream = await layersOf(dialled).muxer.createStream();
@@ -62,7 +65,8 @@ it.each([
 it.each(['secureInbound', 'secureOutbound'] as const)(
   'does not negotiate a muxer with a peer that names none in %s',
   async (method) => {
-    const [honest, liar] = [await startTestStack(running, 1), await startTestStack(running, 2)];
+    const honest = await startTestStack(running, 1);
+    const liar = await startTestStack(running, 2);
     const noise = (liar as unknown as Upgrading).components.upgrader.connectionEncrypters.get('/noise');
     // The prototype has Noise's method without our checks.
     const secure = (Object.getPrototypeOf(noise) as typeof noise)[method].bind(noise);

@@ -11,7 +11,10 @@ afterAll(timersEnded);
 it('answers small messages with no packet, and renews the window before it is used up', async () => {
   const { send, noise } = await oneWayStream();
   let answers = 0;
-  noise.addEventListener('message', () => (answers += 1));
+  noise.addEventListener('message', () => {
+    answers += 1;
+    return answers;
+  });
   for (let n = 0; n < 50; n += 1) await send(100);
   // The connection's own start may still send a few.
   expect(answers).toBeLessThan(15);
@@ -41,7 +44,10 @@ async function oneWayStream() {
   const { listener, dialled } = await connectedPair(running);
   let missing = 0;
   await listener.handle('/test', (stream) =>
-    stream.addEventListener('message', ({ data }) => (missing -= data.byteLength)),
+    stream.addEventListener('message', ({ data }) => {
+      missing -= data.byteLength;
+      return missing;
+    }),
   );
   const stream = await dialled.newStream('/test');
   const send = async (bytes: number): Promise<void> => {

@@ -23,7 +23,8 @@ describe('the primitives of Noise', () => {
   });
 
   it('agree on a secret with the library’s own', () => {
-    const [ours, theirs] = [noiseCrypto.generateX25519KeyPair(), reference.generateX25519KeyPair()];
+    const ours = noiseCrypto.generateX25519KeyPair();
+    const theirs = reference.generateX25519KeyPair();
     expect(hex(noiseCrypto.generateX25519SharedKey(ours.privateKey, theirs.publicKey))).toBe(
       hex(reference.generateX25519SharedKey(theirs.privateKey, ours.publicKey)),
     );

@@ -32,7 +32,9 @@ function gateOf(own: NodeId, peer: NodeId) {
       own,
       clock: { wallMs: () => world.now, monotonicMs: () => world.now, after: () => () => undefined },
       lastHeardMs: () => world.heardMs,
-      onOccupied: () => (world.occupied += 1),
+      onOccupied: () => {
+        world.occupied += 1;
+      },
       onAccepted: () => undefined,
       onHandshakeEnded: () => undefined,
       onHandshakeFailure: (_address, reason) => world.strangers.push(reason),

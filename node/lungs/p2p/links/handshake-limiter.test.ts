@@ -4,7 +4,8 @@ import { HandshakeLimiter } from './handshake-limiter.ts';
 describe('handshakes', () => {
   it('are admitted a few at a time, the next one when a handshake ends or its connection closes', async () => {
     const world = new World(2);
-    const [first, second] = [await world.comes('a'), await world.comes('b')];
+    const first = await world.comes('a');
+    const second = await world.comes('b');
     await world.comes('c');
     await world.comes('d');
     expect(world.admitted).toEqual(['a', 'b']);

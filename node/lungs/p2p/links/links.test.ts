@@ -91,14 +91,16 @@ describe('a link', () => {
     const world = new FakeWorld();
     world.opens();
     await world.pass(800);
-    const [first, second] = [world.opens(), world.opens()];
+    const first = world.opens();
+    const second = world.opens();
     first.gossips = true;
     await world.pass(100);
     first.abort();
     second.gossips = true;
     await world.pass(100);
     second.abort();
-    const [third, fourth] = [world.opens(), world.opens()];
+    const third = world.opens();
+    const fourth = world.opens();
     await world.pass(500);
     third.abort();
     await world.pass(700);
@@ -120,7 +122,8 @@ describe('a link', () => {
 
   it('stays up when gossip comes up on the other connection', async () => {
     const world = new FakeWorld();
-    const [first, second] = [world.opens(), world.opens()];
+    const first = world.opens();
+    const second = world.opens();
     first.abort();
     second.gossips = true;
     await world.pass(5_000);

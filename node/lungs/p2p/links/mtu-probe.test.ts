@@ -17,7 +17,8 @@ async function connected(): Promise<{
   readonly far: Stack;
   readonly connection: Connection;
 }> {
-  const [near, far] = [await stackOf(1), await stackOf(2)];
+  const near = await stackOf(1);
+  const far = await stackOf(2);
   const connection = await near.dial(multiaddr(String(far.getMultiaddrs()[0])));
   return { far, connection };
 }

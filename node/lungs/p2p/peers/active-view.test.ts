@@ -85,7 +85,13 @@ function lung(directions: Readonly<Record<number, Connection['direction']>>) {
   wanted.set(VIEW.map(idOf));
   wanted.start({
     stack: { getConnections: () => connections as unknown as Connection[] },
-    links: { isUp, isConnected: isUp, abort: (peer) => void closed.push(peer) },
+    links: {
+      isUp,
+      isConnected: isUp,
+      abort: (peer) => {
+        closed.push(peer);
+      },
+    },
     book,
     dialer: { wake: () => undefined },
   });

@@ -4,7 +4,9 @@ import type { NodeId } from '../../../protocol/ids.ts';
 import { AddressBook } from './address-book.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 
-const [LIAR, HONEST, ABSENT] = [identityFrom(2).id, identityFrom(3).id, identityFrom(4).id];
+const LIAR = identityFrom(2).id;
+const HONEST = identityFrom(3).id;
+const ABSENT = identityFrom(4).id;
 const { addressForgetMs } = P2P_DEFAULTS;
 const ENDPOINT = '/ip4/10.0.0.1/tcp/9000';
 const junk = (n: number): string => `/ip4/10.6.6.6/tcp/${n}`;

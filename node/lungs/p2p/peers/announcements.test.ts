@@ -6,7 +6,8 @@ import { dialableEndpoints } from './multiaddrs.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import { AddressBook } from './address-book.ts';
 
-const [LIAR, HONEST] = [identityFrom(2).id, identityFrom(3).id];
+const LIAR = identityFrom(2).id;
+const HONEST = identityFrom(3).id;
 const SEED = '/ip4/10.0.0.1/tcp/9000';
 const endpointOf = (port: number): string => `/ip4/10.0.0.2/tcp/${port}`;
 
@@ -46,7 +47,8 @@ it('keeps an endpoint for the member that announced it second when the first one
 
 it('has the endpoints of two members that swap them', () => {
   const { book, announce } = world();
-  const [one, other] = [HONEST, identityFrom(4).id];
+  const one = HONEST;
+  const other = identityFrom(4).id;
   announce(one, [endpointOf(1)]);
   announce(other, [endpointOf(2)]);
   announce(one, [endpointOf(2)]);

@@ -18,7 +18,9 @@ import { AddressBook } from './address-book.ts';
 import { P2P_DEFAULTS } from '../options.ts';
 import { P2pLung } from '../p2p-lung.ts';
 
-const [OWN, LIAR, HONEST] = [identityFrom(1).id, identityFrom(2).id, identityFrom(3).id];
+const OWN = identityFrom(1).id;
+const LIAR = identityFrom(2).id;
+const HONEST = identityFrom(3).id;
 const ENDPOINT = '/ip4/10.0.0.1/tcp/9000';
 const onlyLiar = (peer: NodeId | null): boolean => peer === LIAR;
 
@@ -88,7 +90,8 @@ describe.each(CLAIMS)('an address that a connected liar %s as its own', (_how, c
   });
 
   it.each(['found', 'told'] as const)('is dialled three times, without an id, if it is %s too', (origin) => {
-    const [claimedFirst, claimedLast] = [newTable(), newTable()];
+    const claimedFirst = newTable();
+    const claimedLast = newTable();
     claim(claimedFirst, 0);
     for (const book of [claimedFirst, claimedLast]) book.add(ENDPOINT, origin, 0);
     claim(claimedLast, 0);

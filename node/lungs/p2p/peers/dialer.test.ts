@@ -118,7 +118,12 @@ class World {
     this.dialer = new Dialer(
       {
         clock: this.clock,
-        logger: { ...silentLogger, warn: (message) => void this.warnings.push(message) },
+        logger: {
+          ...silentLogger,
+          warn: (message) => {
+            this.warnings.push(message);
+          },
+        },
         book,
         dial: (address, accepted, abandoned) =>
           new Promise((end) => {

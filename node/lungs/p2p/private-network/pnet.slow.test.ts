@@ -150,7 +150,8 @@ function connect(dialling: ConnectionProtector, dialled: ConnectionProtector) {
 
 /** Sends messages that end inside and at the edges of the cipher's blocks, both ways. Then closes both ends. */
 async function expectEchoes(ends: Awaited<ReturnType<typeof connect>>): Promise<void> {
-  const [a, b] = [byteStream(ends[0]), byteStream(ends[1])];
+  const a = byteStream(ends[0]);
+  const b = byteStream(ends[1]);
   for (const bytes of [1, 63, 64, 65, 40_000]) {
     const said = Buffer.alloc(bytes, 'lattice');
     await a.write(said);

@@ -77,7 +77,8 @@ describe('the exchanges of one peer', () => {
         },
         { exchangesPerPeerMax: 2, exchangeLimitMs: 60_000 },
       );
-    const [server, client] = [sideOf(listener), sideOf(dialler)];
+    const server = sideOf(listener);
+    const client = sideOf(dialler);
     await server.start();
     const ask = async (exchange: number): Promise<void> => {
       const before = open.length + refused.length;

@@ -16,7 +16,9 @@ function received(recipients: readonly NodeId[]) {
     reportMessageValidationResult: (id: string) => forwarded.push(id),
   });
   const stack = { services: { gossip } } as unknown as Stack;
-  const onMessage = (_peer: NodeId, bytes: Uint8Array): void => void heard.push(bytes);
+  const onMessage = (_peer: NodeId, bytes: Uint8Array): void => {
+    heard.push(bytes);
+  };
   new Gossip(
     {
       stack,

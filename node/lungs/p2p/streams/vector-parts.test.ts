@@ -126,7 +126,8 @@ function holey(author: number, count: number, from = 1): VersionVector {
 
 /** @returns a function that sends one beat through the codec */
 function stream() {
-  const [sender, receiver] = [new VectorSender(), new VectorReceiver()];
+  const sender = new VectorSender();
+  const receiver = new VectorReceiver();
   return (vector: VersionVector) => {
     const bytes = encodeBeat({
       sequence: 1,

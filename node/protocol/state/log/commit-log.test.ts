@@ -51,7 +51,9 @@ it('accepts a proof, and none with a hash changed, added or left out', () => {
   const wrong = Buffer.alloc(32);
   fc.assert(
     fc.property(sizes, ([m, n]) => {
-      const [older, newer, leaves] = [headAt(m), headAt(n), hashes.slice(0, n)];
+      const older = headAt(m);
+      const newer = headAt(n);
+      const leaves = hashes.slice(0, n);
       const leaf = hashes[m - 1] as Uint8Array;
       for (const [proof, holds] of [
         [rfcPath(m - 1, leaves), (one: readonly Buffer[]) => isIncluded(leaf, m - 1, one, newer)],

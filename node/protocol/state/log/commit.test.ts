@@ -12,7 +12,8 @@ import {
   type VerifiedRecord,
 } from '../record.ts';
 
-const [ada, bob] = [testIdentity(1), testIdentity(2)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
 const commits = testCommits(ada, [5, 1, 16]);
 const [five = [], one = [], sixteen = []] = commits;
 
@@ -34,7 +35,11 @@ describe('a commit', () => {
 
 describe('a liar', () => {
   /** in a seal: leaves, index, previous, signature, path */
-  const [leaves, index, previous, signature, path] = [0, 2, 4, 36, 100];
+  const leaves = 0;
+  const index = 2;
+  const previous = 4;
+  const signature = 36;
+  const path = 100;
 
   it.each<readonly [string, () => SignedRecord]>([
     ['a forged path', () => changed(five[2], path, (byte) => byte ^ 1)],

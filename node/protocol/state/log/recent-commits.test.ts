@@ -8,7 +8,9 @@ import { RECENT_AUTHORS_MAX, RECENT_COMMITS_MAX } from '../options.ts';
 import { trustStored, type SignedRecord } from '../record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../replica.ts';
 
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 const NOW = 10_000;
 const BYTES_MAX = 1_000_000;
 

@@ -86,7 +86,8 @@ describe('fingerprint map', () => {
 
 describe('fingerprinter', () => {
   it('depends on the secret', () => {
-    const [one, other] = [new Fingerprinter(Uint8Array.of(1)), new Fingerprinter(Uint8Array.of(2))];
+    const one = new Fingerprinter(Uint8Array.of(1));
+    const other = new Fingerprinter(Uint8Array.of(2));
     const digests = Array.from({ length: 500 }, (_, i) => i.toString(16).padStart(16, '0').padEnd(64, 'a'));
     expect(new Set(digests.map((digest) => one.of(digest))).size).toBe(500);
     expect(one.of('0'.repeat(64))).toBe(new Fingerprinter(Uint8Array.of(1)).of('0'.repeat(64)));

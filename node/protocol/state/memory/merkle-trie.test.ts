@@ -71,7 +71,8 @@ describe('merkle trie', () => {
   it('leads a descent to exactly the differing ids', () => {
     fc.assert(
       fc.property(entries(), entries(), entries(), (common, a, b) => {
-        const [left, right] = [new Map([...common, ...a]), new Map([...common, ...b])];
+        const left = new Map([...common, ...a]);
+        const right = new Map([...common, ...b]);
         const found = descend(trieOf([...left]), trieOf([...right]), '');
         const [ours, theirs] = [left, right].map((model) => [...model.values()].flat());
         expect(found.ours.toSorted()).toEqual(ours?.filter((id) => !theirs?.includes(id)).sort());
@@ -86,7 +87,8 @@ describe('merkle trie', () => {
   });
 
   it('takes ids in any order', () => {
-    const [a, b] = [new MerkleTrie(), new MerkleTrie()];
+    const a = new MerkleTrie();
+    const b = new MerkleTrie();
     a.set(pathOf('k'), [idOf(1), idOf(2)]);
     b.set(pathOf('k'), [idOf(2), idOf(1)]);
     expect(a.root()).toBe(b.root());
@@ -204,7 +206,8 @@ function descend(
   if (left.digest(prefix) === right.digest(prefix)) return { ours: [], theirs: [] };
   const children = left.children(prefix);
   if (children === null) {
-    const [ours, theirs] = [left.ids(prefix, 10_000), right.ids(prefix, 10_000)];
+    const ours = left.ids(prefix, 10_000);
+    const theirs = right.ids(prefix, 10_000);
     return {
       ours: ours.filter((id) => !theirs.includes(id)),
       theirs: theirs.filter((id) => !ours.includes(id)),

@@ -267,11 +267,8 @@ describe('record store', () => {
     for (let serial = 1; serial <= 3_000; serial++) {
       // Waves: the store fills up, then all but a few of it goes.
       const isEbb = serial % 1_000 > 750;
-      const gone = isEbb
-        ? [...model.ids()].slice(0, 4)
-        : serial % 3 === 0
-          ? [...model.ids()].slice(0, 1)
-          : [];
+      const usualRemovals = serial % 3 === 0 ? 1 : 0;
+      const gone = [...model.ids()].slice(0, isEbb ? 4 : usualRemovals);
       for (const id of gone) expect(store.remove(id)).toBe(model.remove(id));
       const size = values[Math.floor(random() ** 4 * values.length)] ?? 10;
       const record = nextRecord(serial % 3, `key-${serial}`, [], serial, size);

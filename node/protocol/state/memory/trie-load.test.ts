@@ -26,7 +26,8 @@ describe('trie load', () => {
         steps(120),
         steps(60),
         (before, added, after) => {
-          const [loaded, set] = [setOf(before), setOf(before)];
+          const loaded = setOf(before);
+          const set = setOf(before);
           load(loaded, added);
           for (const [path, id] of added) set.set(path, [id]);
           expectSame(loaded, set);

@@ -49,7 +49,9 @@ it('proves a key after any records, claims and collections', () => {
   });
 
   fc.assert(
-    fc.property(scripts, (script) => void playAndProve(script)),
+    fc.property(scripts, (script) => {
+      playAndProve(script);
+    }),
     { numRuns: volume(50, 1_000) },
   );
 });

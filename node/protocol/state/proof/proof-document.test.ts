@@ -18,7 +18,9 @@ import type { SignedRecord } from '../record.ts';
 import { Replica, REPLICA_DEFAULTS } from '../replica.ts';
 import { testIdentity, testRecord } from '../../../../test/support/records.ts';
 
-const [ada, bob, eve] = [testIdentity(1), testIdentity(2), testIdentity(3)];
+const ada = testIdentity(1);
+const bob = testIdentity(2);
+const eve = testIdentity(3);
 const NOW = 1_700_000_000_000;
 const VECTORS = new URL('../../../test/vectors/proof-v1.json', import.meta.url);
 
@@ -105,7 +107,8 @@ describe('proof document', () => {
         fc.constantFrom(...keys),
         fc.subarray(fields, { minLength: 1 }),
         (key, other, swapped) => {
-          const [a, b] = [documentOf(key), documentOf(other, NOW + 1)];
+          const a = documentOf(key);
+          const b = documentOf(other, NOW + 1);
           const bent = { ...a, ...Object.fromEntries(swapped.map((field) => [field, b[field]])) };
           const verdict = verifyDocument(bent, ada.id);
           if (!verdict.ok) return;

@@ -26,7 +26,8 @@ const ROOT = 'ab'.repeat(32) as Digest;
 const said = { size: 3, root: ROOT, timestamp: 1_767_225_600_000 };
 
 /** The same log, continued in two ways: as after a second process began with a copy of the store. */
-const [one, other] = [commit('one'), commit('two')];
+const one = commit('one');
+const other = commit('two');
 const notes = [
   writeStateNote({ ...said, log: null }, ada),
   writeStateNote({ ...said, log: one.end }, ada),

@@ -137,7 +137,10 @@ export function getBoundaryValues(sample: unknown): Falsifiers<unknown> {
 function getValuesOfKind(sample: unknown): Falsifiers<never> {
   if (typeof sample === 'number') return NUMBERS;
   if (typeof sample === 'boolean') return toConstants([true, false]);
-  if (typeof sample === 'string') return isDigest(sample) ? DIGESTS : isNodeId(sample) ? NODE_IDS : TEXTS;
+  if (typeof sample === 'string') {
+    if (isDigest(sample)) return DIGESTS;
+    return isNodeId(sample) ? NODE_IDS : TEXTS;
+  }
   if (sample instanceof Uint8Array) return BYTES;
   if (sample instanceof VersionVector) return VECTORS;
   if (Array.isArray(sample)) return getListValues(sample[0]);

@@ -36,7 +36,8 @@ export class RecordForger {
 
   /** Returns the same record for the same index, so that long lists do not make the state grow. */
   getNth(index: number): SignedRecord {
-    return (this.#numbered[index] ??= this.create());
+    this.#numbered[index] ??= this.create();
+    return this.#numbered[index];
   }
 
   /** The signature is valid if the author is the liar or its accomplice. @throws CodecError for illegal fields */
